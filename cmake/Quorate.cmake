@@ -86,7 +86,8 @@ function(quorate_units out files name)
 endfunction()
 
 function(quorate_sources out tests)
-  file(GLOB found CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/*/*.cc)
+  file(GLOB found CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/*/*.cc
+       ${CMAKE_CURRENT_SOURCE_DIR}/*/*/*.cc)
   set(kept "")
   foreach(file ${found})
     get_filename_component(dir ${file} DIRECTORY)

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "cli/connection.h"
-#include "server/drivers_process.h"
-#include "server/ledger_server.h"
+#include "server/databases/drivers_process.h"
+#include "server/databases/ledger_server.h"
 
 namespace quorate::cli {
 namespace {

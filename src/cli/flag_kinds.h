@@ -5,7 +5,7 @@
 
 #include <optional>
 
-#include "server/config.h"
+#include "server/config/config.h"
 
 namespace CLI {
 class App;

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "cli/json.h"
-#include "server/config_file.h"
+#include "server/config/config_file.h"
+#include "server/config/secrets.h"
 #include "server/etcd_file/advice.h"
-#include "server/secrets.h"
 
 namespace quorate::cli {
 namespace {

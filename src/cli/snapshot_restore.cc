@@ -14,8 +14,8 @@
 #include "cli/connection.h"
 #include "cli/json.h"
 #include "cli/snapshot_parts.h"
-#include "server/config.h"
-#include "server/restore.h"
+#include "server/config/config.h"
+#include "server/restore/restore.h"
 
 namespace quorate::cli {
 namespace {

@@ -450,7 +450,7 @@ Status EtcdClient::Snapshot(const std::function<Status(const etcdserverpb::Snaps
     RETURN_IF_ERROR(impl_->SignIn(limit));
     WatchCollector stream(on_message);
     net::CallMetadata metadata = *impl_->metadata();
-    if (!etcds) metadata.emplace_back("quorate-snapshot", "1");  // frontend/etcd/snapshot_call.h
+    if (!etcds) metadata.emplace_back("quorate-snapshot", "1");  // frontend/etcd/cluster/snapshot_call.h
     net::ClientCall* call = impl_->channel().Unary(path::kSnapshot, {}, &stream, 0, &metadata);
     if (call == nullptr) {
       impl_->NextEndpoint();

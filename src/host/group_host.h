@@ -3,7 +3,8 @@
 // a group through it, so what is found there is true here.
 //
 // Made by server/node and sim/member. Thread rule: the group's executor thread. Not here, since a node has them once:
-// the log, the links and the table of peers (members/peer_table.h), and a damaged keyspace (server/keyspace.h).
+// the log, the links and the table of peers (members/peer_table.h), and a damaged keyspace
+// (server/directory/keyspace.h).
 #pragma once
 
 #include <cstdint>

@@ -10,5 +10,3 @@ quorate_library(server DEPS quorate_base quorate_env quorate_consensus quorate_w
 target_link_libraries(quorate_server PUBLIC quorate_boost PRIVATE ${CRYPTO_STATIC} dl)
 target_sources(quorate_server PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/status_page.cc)
 quorate_tests(server)
-# g++ 12 sees overlaps in std::string that are not there (GCC bug 105651).
-set_source_files_properties(config.cc PROPERTIES COMPILE_OPTIONS "-Wno-unknown-warning-option;-Wno-restrict")

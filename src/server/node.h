@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "base/result.h"
-#include "server/config.h"
+#include "server/config/config.h"
 
 namespace rocksdb {
 class Env;

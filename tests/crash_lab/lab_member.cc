@@ -21,7 +21,7 @@
 #include "cut_file_system.h"
 #include "faulty_transport.h"
 #include "replica/group.h"
-#include "server/config.h"
+#include "server/config/config.h"
 #include "server/node.h"
 #include "wal/log.h"
 

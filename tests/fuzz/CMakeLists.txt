@@ -7,13 +7,13 @@ set(decoders
     consensus/paxos/messages.cc consensus/raft/messages.cc consensus/zab/messages.cc
     coord/command.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
     env/past_starts.cc env/peer_memory.cc env/posix/peer_frame.cc env/posix/peer_handshake.cc env/posix/pem_file.cc
-    frontend/etcd/convert.cc frontend/etcd/errors.cc frontend/etcd/gateway.cc frontend/etcd/gateway_call.cc frontend/etcd/jwt.cc
+    frontend/etcd/kv/convert.cc frontend/etcd/errors.cc frontend/etcd/http/gateway.cc frontend/etcd/http/gateway_call.cc frontend/etcd/auth/jwt.cc
     base/base64.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/utf8.cc frontend/json/writer.cc
     net/grpc.cc net/h1_exchange.cc net/h1_parser.cc net/h1_server_session.cc net/header_fields.cc net/h2_exchange.cc net/h2_server_session.cc net/h2_transport.cc
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/websocket.cc
     net/websocket_exchange.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
-    server/join_codec.cc server/etcd_file/buckets.cc server/etcd_file/log.cc server/etcd_file/log_records.cc server/etcd_file/pages.cc
+    server/membership/join_codec.cc server/etcd_file/buckets.cc server/etcd_file/log.cc server/etcd_file/log_records.cc server/etcd_file/pages.cc
     server/etcd_file/plan.cc server/etcd_file/reader.cc server/etcd_file/requests.cc server/etcd_file/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
     wal/format.cc wal/segment_scan.cc)
 list(TRANSFORM decoders PREPEND ${CMAKE_SOURCE_DIR}/src/)
@@ -52,8 +52,8 @@ function(fuzz_rest_of name)
 endfunction()
 fuzz_rest_of(consensus consensus consensus/quorum consensus/raft consensus/paxos consensus/zab)
 fuzz_rest_of(replica wal replica)
-fuzz_rest_of(coord coord coord/auth coord/cluster coord/kv coord/session coord/time store store/engine_memory)
-fuzz_rest_of(frontend frontend/etcd dtx txn)
+fuzz_rest_of(coord coord coord/* store store/engine_memory)
+fuzz_rest_of(frontend frontend/etcd frontend/etcd/* dtx txn)
 find_library(CRYPT_STATIC libcrypt.a REQUIRED)
 quorate_find_abseil()
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "frontend/etcd/etcd_frontend.h"
-#include "frontend/etcd/fake_backend.h"
+#include "frontend/etcd/testing/fake_backend.h"
 #include "fuzz/target.h"
 
 namespace quorate::fuzz {

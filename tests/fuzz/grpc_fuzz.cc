@@ -2,7 +2,7 @@
 #include "base/codec.h"
 #include "coord/command.h"
 #include "etcd/rpc.pb.h"
-#include "frontend/etcd/convert.h"
+#include "frontend/etcd/kv/convert.h"
 #include "fuzz/frontend.h"
 #include "net/grpc.h"
 

@@ -1,5 +1,5 @@
 // JSON Web Tokens as clients send them, and with a good signature over anything.
-#include "frontend/etcd/jwt.h"
+#include "frontend/etcd/auth/jwt.h"
 #include "fuzz/target.h"
 
 namespace quorate::fuzz {

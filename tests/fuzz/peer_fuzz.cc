@@ -6,7 +6,7 @@
 #include "fuzz/target.h"
 #include "replica/peer_message.h"
 #include "replica/snapshot_message.h"
-#include "server/join.h"
+#include "server/membership/join.h"
 
 namespace quorate::fuzz {
 namespace {

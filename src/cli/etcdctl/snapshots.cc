@@ -17,7 +17,7 @@
 #include "cli/fields.h"
 #include "cli/snapshot_parts.h"
 #include "server/etcd_file/reader.h"
-#include "server/restore.h"
+#include "server/restore/restore.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

@@ -5,18 +5,18 @@
 #include <unordered_map>
 #include <utility>
 
-#include "frontend/etcd/downgrade.h"
+#include "frontend/etcd/auth/jwt.h"
+#include "frontend/etcd/auth/simple_tokens.h"
+#include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/cluster/downgrade.h"
+#include "frontend/etcd/cluster/snapshot_call.h"
 #include "frontend/etcd/errors.h"
-#include "frontend/etcd/gateway.h"
-#include "frontend/etcd/gateway_call.h"
-#include "frontend/etcd/jwt.h"
-#include "frontend/etcd/query.h"
-#include "frontend/etcd/range_stream_call.h"
+#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/http/gateway_call.h"
+#include "frontend/etcd/http/query.h"
+#include "frontend/etcd/kv/range_stream_call.h"
 #include "frontend/etcd/services.h"
-#include "frontend/etcd/simple_tokens.h"
-#include "frontend/etcd/snapshot_call.h"
 #include "frontend/etcd/standard_services.h"
-#include "frontend/etcd/unary_call.h"
 
 namespace quorate::frontend::etcd {
 namespace {

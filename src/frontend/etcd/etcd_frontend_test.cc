@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "frontend/etcd/frontend_fixture.h"
+#include "frontend/etcd/testing/frontend_fixture.h"
 
 namespace quorate::frontend::etcd {
 namespace {

@@ -3,19 +3,19 @@
 
 #include <memory>
 
-#include "frontend/etcd/auth_gate.h"
-#include "frontend/etcd/auth_service.h"
-#include "frontend/etcd/cluster_service.h"
-#include "frontend/etcd/http_endpoints.h"
-#include "frontend/etcd/kv_service.h"
-#include "frontend/etcd/leader_monitor.h"
-#include "frontend/etcd/lease_service.h"
-#include "frontend/etcd/lock_service.h"
-#include "frontend/etcd/maintenance_service.h"
-#include "frontend/etcd/step_queue.h"
-#include "frontend/etcd/token_provider.h"
-#include "frontend/etcd/transactions_service.h"
-#include "frontend/etcd/watch_service.h"
+#include "frontend/etcd/auth/auth_gate.h"
+#include "frontend/etcd/auth/auth_service.h"
+#include "frontend/etcd/auth/token_provider.h"
+#include "frontend/etcd/calls/leader_monitor.h"
+#include "frontend/etcd/calls/step_queue.h"
+#include "frontend/etcd/cluster/cluster_service.h"
+#include "frontend/etcd/cluster/maintenance_service.h"
+#include "frontend/etcd/http/http_endpoints.h"
+#include "frontend/etcd/kv/kv_service.h"
+#include "frontend/etcd/lease/lease_service.h"
+#include "frontend/etcd/recipes/lock_service.h"
+#include "frontend/etcd/transactions/transactions_service.h"
+#include "frontend/etcd/watch/watch_service.h"
 #include "frontend/etcd/wiring.h"
 
 namespace quorate::frontend::etcd {

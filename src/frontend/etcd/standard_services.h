@@ -7,7 +7,7 @@
 #include <memory>
 #include <string_view>
 
-#include "frontend/etcd/unary_call.h"
+#include "frontend/etcd/calls/unary_call.h"
 #include "net/grpc_server.h"
 
 namespace quorate::frontend::etcd {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "frontend/etcd/frontend_fixture.h"
+#include "frontend/etcd/testing/frontend_fixture.h"
 #include "grpc/health.pb.h"
 #include "grpc/reflection.pb.h"
 

@@ -13,7 +13,7 @@
 #include "coord/backend.h"
 #include "env/executor.h"
 #include "env/random.h"
-#include "frontend/etcd/passwords.h"
+#include "frontend/etcd/auth/passwords.h"
 
 namespace quorate::frontend::etcd {
 

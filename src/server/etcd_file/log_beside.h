@@ -1,7 +1,8 @@
 // What a member's own database file lacks: etcd commits its database ten times a second, or after many writes, so that
 // the last ones of a killed member stand in its log (member/wal) alone. A saved snapshot, with a digest, lacks nothing.
 //
-// Used by server/restore. Thread rule: any thread; blocks on the disk. A log that cannot be read counts as none.
+// Used by server/restore/restore. Thread rule: any thread; blocks on the disk. A log that cannot be read counts as
+// none.
 #pragma once
 
 #include <string>

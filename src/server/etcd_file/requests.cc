@@ -4,7 +4,7 @@
 
 #include "base/base64.h"
 #include "etcd/stored_request.pb.h"
-#include "frontend/etcd/convert.h"
+#include "frontend/etcd/kv/convert.h"
 
 namespace quorate::server::etcd_file {
 namespace {

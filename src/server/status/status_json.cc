@@ -3,7 +3,7 @@
 #include <boost/json/src.hpp>
 
 #include "consensus/core.h"
-#include "server/metrics.h"
+#include "server/metrics/metrics.h"
 
 namespace quorate::server {
 namespace {

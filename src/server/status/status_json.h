@@ -10,9 +10,9 @@
 
 #include "host/group_backend.h"
 #include "net/listener.h"
-#include "server/config.h"
-#include "server/meter.h"
-#include "server/recovery_report.h"
+#include "server/config/config.h"
+#include "server/databases/recovery_report.h"
+#include "server/metrics/meter.h"
 
 namespace quorate::server {
 

@@ -1,0 +1,185 @@
+#include "frontend/etcd/auth/auth_gate.h"
+
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/errors.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+constexpr std::size_t kHeldBytesMax = 2 << 20;  // of a call that waits: as much as one message may have
+
+using Rules = std::unordered_map<std::string_view, Rule>;
+
+void AddKeyspace(Rules* rules) {
+  for (const std::string_view path :
+       {"/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.KV/Put",
+        "/etcdserverpb.KV/DeleteRange", "/etcdserverpb.KV/Txn", "/etcdserverpb.Lease/LeaseRevoke",
+        "/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock", "/v3electionpb.Election/Campaign",
+        "/v3electionpb.Election/Proclaim", "/v3electionpb.Election/Leader", "/v3electionpb.Election/Observe",
+        "/v3electionpb.Election/Resign", "/quorate.v1.Transactions/Begin", "/quorate.v1.Transactions/Decide",
+        "/quorate.v1.Transactions/Abort", "/quorate.v1.Transactions/Get", "/quorate.v1.Transactions/List",
+        "/quorate.v1.Transactions/Resolve"}) {
+    (*rules)[path] = Rule::kKeys;
+  }
+  for (const std::string_view path : {"/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"}) {
+    (*rules)[path] = Rule::kStream;
+  }
+}
+
+void AddOperations(Rules* rules) {
+  for (const std::string_view path : {"/etcdserverpb.KV/Compact",
+                                      "/etcdserverpb.Cluster/MemberAdd",
+                                      "/etcdserverpb.Cluster/MemberRemove",
+                                      "/etcdserverpb.Cluster/MemberUpdate",
+                                      "/etcdserverpb.Cluster/MemberPromote",
+                                      "/quoratepb.Cluster/MemberReplace",
+                                      "/etcdserverpb.Maintenance/Hash",
+                                      "/etcdserverpb.Maintenance/HashKV",
+                                      "/etcdserverpb.Maintenance/Defragment",
+                                      "/etcdserverpb.Maintenance/Snapshot",
+                                      "/etcdserverpb.Maintenance/MoveLeader",
+                                      "/etcdserverpb.Maintenance/Downgrade",
+                                      "/etcdserverpb.Auth/AuthEnable",
+                                      "/etcdserverpb.Auth/AuthDisable",
+                                      "/etcdserverpb.Auth/UserAdd",
+                                      "/etcdserverpb.Auth/UserList",
+                                      "/etcdserverpb.Auth/UserDelete",
+                                      "/etcdserverpb.Auth/UserChangePassword",
+                                      "/etcdserverpb.Auth/UserGrantRole",
+                                      "/etcdserverpb.Auth/UserRevokeRole",
+                                      "/etcdserverpb.Auth/RoleAdd",
+                                      "/etcdserverpb.Auth/RoleList",
+                                      "/etcdserverpb.Auth/RoleDelete",
+                                      "/etcdserverpb.Auth/RoleGrantPermission",
+                                      "/etcdserverpb.Auth/RoleRevokePermission"}) {
+    (*rules)[path] = Rule::kAdmin;
+  }
+  // Status and MemberList as etcd 3.6.12 has them. Alarm: to list them; UserGet, RoleGet: one's own.
+  for (const std::string_view path :
+       {"/etcdserverpb.Lease/LeaseGrant", "/etcdserverpb.Lease/LeaseTimeToLive", "/etcdserverpb.Lease/LeaseLeases",
+        "/etcdserverpb.Cluster/MemberList", "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Alarm",
+        "/etcdserverpb.Auth/UserGet", "/etcdserverpb.Auth/RoleGet"}) {
+    (*rules)[path] = Rule::kUser;
+  }
+  for (const std::string_view path :
+       {"/etcdserverpb.Auth/AuthStatus", "/etcdserverpb.Auth/Authenticate", "/grpc.health.v1.Health/Check",
+        "/grpc.health.v1.Health/Watch", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+        "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"}) {
+    (*rules)[path] = Rule::kAnyone;
+  }
+}
+
+}  // namespace
+
+Rule RuleOf(std::string_view path) {
+  static const Rules& rules = *[] {
+    auto* all = new Rules();
+    AddKeyspace(all);
+    AddOperations(all);
+    return all;
+  }();
+  const auto found = rules.find(path);
+  return found == rules.end() ? Rule::kUndecided : found->second;
+}
+
+namespace {
+
+// A stream's requests are judged one by one.
+coord::Right RightOf(Rule rule) {
+  if (rule == Rule::kAnyone || rule == Rule::kStream) return coord::Right::kNone;
+  return rule == Rule::kUser || rule == Rule::kKeys ? coord::Right::kUser : coord::Right::kAdmin;
+}
+
+// A call until it is admitted: what the client says meanwhile is held back.
+struct Admission {
+  Admission(std::shared_ptr<CallAuth> who_in, AuthGate::Open open_in, net::ServerCall& call_in)
+      : who(std::move(who_in)), open(std::move(open_in)), call(&call_in) {}
+
+  void Answer(const Status& may) {
+    if (call == nullptr || handler != nullptr) return;
+    handler = may.ok() ? open(*call, who) : std::make_unique<RefusingHandler>(may, *call);
+    if (may.ok()) {
+      for (const std::string& message : std::exchange(held, {})) handler->OnMessage(message);
+      if (half_closed) handler->OnHalfClose();
+    } else if (!held.empty()) {  // not before the client has said something: some take an early end for a broken stream
+      handler->OnMessage(held.front());
+    } else if (half_closed) {
+      handler->OnHalfClose();
+    }
+  }
+
+  const std::shared_ptr<CallAuth> who;
+  const AuthGate::Open open;
+  net::ServerCall* call;  // null once it is over
+  std::unique_ptr<net::CallHandler> handler;
+  std::vector<std::string> held;
+  std::size_t held_bytes = 0;
+  bool half_closed = false;
+};
+
+// Is the call's own handler from its admission on.
+class WaitingHandler final : public net::CallHandler {
+ public:
+  explicit WaitingHandler(std::shared_ptr<Admission> state) : state_(std::move(state)) {}
+  ~WaitingHandler() override { state_->call = nullptr; }
+
+  void OnMessage(std::string_view message) override {
+    if (state_->handler != nullptr) return state_->handler->OnMessage(message);
+    if (state_->call == nullptr) return;
+    state_->held_bytes += message.size();
+    if (state_->held_bytes > kHeldBytesMax && !state_->held.empty()) return state_->Answer(TooManyRequests());
+    state_->held.emplace_back(message);
+  }
+  void OnHalfClose() override {
+    state_->half_closed = true;
+    if (state_->handler != nullptr) state_->handler->OnHalfClose();
+  }
+  void OnWritable() override {
+    if (state_->handler != nullptr) state_->handler->OnWritable();
+  }
+  void OnDone() override {
+    state_->call = nullptr;
+    if (state_->handler != nullptr) state_->handler->OnDone();
+  }
+
+ private:
+  const std::shared_ptr<Admission> state_;
+};
+
+}  // namespace
+
+std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, net::ServerCall& call, Open open) {
+  std::shared_ptr<CallAuth> who;
+  if (rule != Rule::kAnyone) who = Identify(call);
+  if (who == nullptr && (!auth_enabled || rule == Rule::kAnyone)) {
+    return open(call, rule == Rule::kStream ? std::make_shared<CallAuth>() : nullptr);
+  }
+  if (who == nullptr) who = std::make_shared<CallAuth>();
+  coord::RequestContext context;
+  context.deadline_ns = call.deadline_ns();
+  context.who = who->Show();
+  auto admission = std::make_shared<Admission>(std::move(who), std::move(open), call);
+  wiring_.backend.Admit(context, RightOf(rule), [admission](const Status& may) { admission->Answer(may); });
+  if (admission->handler != nullptr) return std::move(admission->handler);
+  return std::make_unique<WaitingHandler>(std::move(admission));
+}
+
+// A token decides, good or not; without one, the certificate.
+std::shared_ptr<CallAuth> AuthGate::Identify(const net::ServerCall& call) const {
+  constexpr std::string_view kBearer = "Bearer ";
+  std::optional<std::string> token = call.metadata("token");
+  if (!token) token = call.metadata("authorization");
+  if (token && token->starts_with(kBearer)) token->erase(0, kBearer.size());
+  if (token) return std::make_shared<CallAuth>(tokens_, *std::move(token));
+  std::string certificate;
+  if (wiring_.options.auth.certificate_names) certificate = call.certificate_name();
+  if (certificate.empty()) return nullptr;
+  return std::make_shared<CallAuth>(coord::ShownUser{std::move(certificate)});
+}
+
+}  // namespace quorate::frontend::etcd

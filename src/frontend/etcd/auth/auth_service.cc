@@ -1,0 +1,221 @@
+#include "frontend/etcd/auth/auth_service.h"
+
+#include <utility>
+
+#include "coord/errors.h"
+#include "frontend/etcd/errors.h"
+#include "frontend/etcd/kv/convert.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+// A password may be changed while it is compared; more often than this in one call it is not.
+constexpr int kAttemptsMax = 10;
+
+void Fill(const coord::Permission& permission, authpb::Permission* wire) {
+  wire->set_permtype(static_cast<authpb::Permission::Type>(permission.type));
+  wire->set_key(permission.key);
+  wire->set_range_end(permission.end);
+}
+
+}  // namespace
+
+template <class Answer>
+void AuthService::Change(coord::CommandBody body, const Reply& reply) {
+  ProposeThen(wiring_.backend, std::move(body), reply, [this, reply](const coord::CommandOutcome& outcome) {
+    Answer answer;
+    FillHeader(wiring_.backend, outcome.revision, answer.mutable_header());
+    reply.Send(answer);
+  });
+}
+
+template <class Answer, class Body, class Fill>
+void AuthService::Read(coord::Query query, const Reply& reply, Fill fill) {
+  WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, [this, reply, query = std::move(query), fill] {
+    ReadThen<Body>(wiring_.backend, coord::Query(query), reply,
+                   [this, reply, fill](const Body& body, Revision revision) {
+                     Answer answer;
+                     FillHeader(wiring_.backend, revision, answer.mutable_header());
+                     fill(body, &answer);
+                     reply.Send(answer);
+                   });
+  });
+}
+
+template <class Use>
+void AuthService::Hash(const std::string& password, const Reply& reply, Use use) {
+  if (const Status good = CheckPassword(password); !good.ok()) return reply.Fail(good);
+  passwords_.Hash(password, [reply, use = std::move(use)](Result<std::string> hash) {
+    if (!reply.live()) return;
+    if (!hash.ok()) return reply.Fail(hash.status());
+    use(*std::move(hash));
+  });
+}
+
+void AuthService::AuthEnable(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthEnableRequest wire;
+  if (ParseRequest(message, &wire, reply)) Change<etcdserverpb::AuthEnableResponse>(coord::AuthEnable{}, reply);
+}
+
+void AuthService::AuthDisable(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthDisableRequest wire;
+  if (ParseRequest(message, &wire, reply)) Change<etcdserverpb::AuthDisableResponse>(coord::AuthDisable{}, reply);
+}
+
+void AuthService::AuthStatus(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthStatusRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Read<etcdserverpb::AuthStatusResponse, coord::AuthState>(coord::AuthQuery(), reply,
+                                                           [](const coord::AuthState& state, auto* answer) {
+                                                             answer->set_enabled(state.enabled);
+                                                             answer->set_authrevision(state.revision);
+                                                           });
+}
+
+// A client that was given a user name tries this first, and goes on without a token when auth is off.
+void AuthService::Authenticate(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthenticateRequest wire;
+  if (ParseRequest(message, &wire, reply)) ShowPassword(wire.name(), wire.password(), 1, reply);
+}
+
+void AuthService::ShowPassword(const std::string& name, const std::string& password, int attempt, const Reply& reply) {
+  WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, [this, reply, name, password, attempt] {
+    ReadThen<coord::PasswordInfo>(wiring_.backend, coord::PasswordQuery{name}, reply,
+                                  [this, reply, name, password, attempt](const coord::PasswordInfo& known, Revision) {
+                                    if (known.user && known.user->no_password) return reply.Fail(UserWithoutPassword());
+                                    passwords_.Check(password, known.user ? known.user->password_hash : std::string(),
+                                                     [this, reply, name, password, attempt,
+                                                      revision = known.auth_revision](const Result<bool>& right) {
+                                                       if (!reply.live()) return;
+                                                       if (!right.ok()) return reply.Fail(right.status());
+                                                       if (!*right) return reply.Fail(coord::errors::AuthFailed());
+                                                       GiveToken(name, password, revision, attempt, reply);
+                                                     });
+                                  });
+  });
+}
+
+void AuthService::GiveToken(const std::string& name, const std::string& password, std::uint64_t checked_at, int attempt,
+                            const Reply& reply) {
+  tokens_.Assign(reply.context(), name, checked_at,
+                 [this, reply, name, password, attempt](const Result<std::string>& token) {
+                   if (!reply.live()) return;
+                   if (coord::ReasonOf(token.status()) == coord::Reason::kAuthRevisionOld && attempt < kAttemptsMax) {
+                     return ShowPassword(name, password, attempt + 1, reply);
+                   }
+                   if (!token.ok()) return reply.Fail(token.status());
+                   etcdserverpb::AuthenticateResponse answer;
+                   FillHeader(wiring_.backend, wiring_.backend.cluster().revision, answer.mutable_header());
+                   answer.set_token(*token);
+                   reply.Send(answer);
+                 });
+}
+
+void AuthService::UserAdd(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthUserAddRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  const auto add = [this, reply, name = wire.name(), none = wire.options().no_password()](std::string hash) {
+    Change<etcdserverpb::AuthUserAddResponse>(coord::AddUser{name, std::move(hash), none}, reply);
+  };
+  if (wire.options().no_password()) return add({});
+  Hash(wire.password(), reply, add);
+}
+
+void AuthService::UserChangePassword(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthUserChangePasswordRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Hash(wire.password(), reply, [this, reply, name = wire.name()](std::string hash) {
+    Change<etcdserverpb::AuthUserChangePasswordResponse>(coord::ChangePassword{name, std::move(hash)}, reply);
+  });
+}
+
+void AuthService::UserGet(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthUserGetRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Read<etcdserverpb::AuthUserGetResponse, coord::UserRecord>(coord::UserQuery{wire.name()}, reply,
+                                                             [](const coord::UserRecord& user, auto* answer) {
+                                                               for (const std::string& role : user.roles)
+                                                                 answer->add_roles(role);
+                                                             });
+}
+
+void AuthService::UserList(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthUserListRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Read<etcdserverpb::AuthUserListResponse, coord::Names>(coord::NamesQuery{coord::NamesQuery::Of::kUsers}, reply,
+                                                         [](const coord::Names& names, auto* answer) {
+                                                           for (const std::string& name : names)
+                                                             answer->add_users(name);
+                                                         });
+}
+
+void AuthService::UserDelete(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthUserDeleteRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Change<etcdserverpb::AuthUserDeleteResponse>(coord::DeleteUser{wire.name()}, reply);
+}
+
+void AuthService::UserGrantRole(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthUserGrantRoleRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Change<etcdserverpb::AuthUserGrantRoleResponse>(coord::GrantRole{wire.user(), wire.role()}, reply);
+}
+
+void AuthService::UserRevokeRole(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthUserRevokeRoleRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Change<etcdserverpb::AuthUserRevokeRoleResponse>(coord::RevokeRole{wire.name(), wire.role()}, reply);
+}
+
+void AuthService::RoleAdd(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthRoleAddRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Change<etcdserverpb::AuthRoleAddResponse>(coord::AddRole{wire.name()}, reply);
+}
+
+void AuthService::RoleGet(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthRoleGetRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Read<etcdserverpb::AuthRoleGetResponse, coord::RoleRecord>(coord::RoleQuery{wire.role()}, reply,
+                                                             [](const coord::RoleRecord& permissions, auto* answer) {
+                                                               for (const coord::Permission& permission : permissions)
+                                                                 Fill(permission, answer->add_perm());
+                                                             });
+}
+
+void AuthService::RoleList(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthRoleListRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Read<etcdserverpb::AuthRoleListResponse, coord::Names>(coord::NamesQuery{coord::NamesQuery::Of::kRoles}, reply,
+                                                         [](const coord::Names& names, auto* answer) {
+                                                           for (const std::string& name : names)
+                                                             answer->add_roles(name);
+                                                         });
+}
+
+void AuthService::RoleDelete(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthRoleDeleteRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Change<etcdserverpb::AuthRoleDeleteResponse>(coord::DeleteRole{wire.role()}, reply);
+}
+
+void AuthService::RoleGrantPermission(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthRoleGrantPermissionRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  if (!wire.has_perm()) return reply.Fail(PermissionNotGiven());
+  if (!authpb::Permission::Type_IsValid(wire.perm().permtype()))
+    return reply.Fail(coord::errors::InvalidAuthManagement());
+  coord::GrantPermission grant{
+      wire.name(),
+      {static_cast<coord::Permission::Type>(wire.perm().permtype()), wire.perm().key(), wire.perm().range_end()}};
+  Change<etcdserverpb::AuthRoleGrantPermissionResponse>(std::move(grant), reply);
+}
+
+void AuthService::RoleRevokePermission(std::string_view message, const Reply& reply) {
+  etcdserverpb::AuthRoleRevokePermissionRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  Change<etcdserverpb::AuthRoleRevokePermissionResponse>(
+      coord::RevokePermission{wire.role(), wire.key(), wire.range_end()}, reply);
+}
+
+}  // namespace quorate::frontend::etcd

@@ -1,0 +1,33 @@
+// CallAuth: what the caller of one call shows: its token, or else its client certificate. A signed token ends by
+// itself, so it is looked at anew with each request; all else is read once. Who that is, the group says.
+//
+// Made by AuthGate, kept by the call's handlers. Thread rule: the reactor's thread.
+#pragma once
+
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "coord/auth/credential.h"
+#include "frontend/etcd/auth/token_provider.h"
+
+namespace quorate::frontend::etcd {
+
+class CallAuth {
+ public:
+  // `known`: a certificate's user, the server itself, or nobody.
+  explicit CallAuth(coord::Credential known = {}) : known_(std::move(known)) {}
+  CallAuth(TokenProvider& tokens, std::string token)
+      : known_(tokens.Show(token)),
+        tokens_(std::holds_alternative<coord::ShownToken>(known_) ? nullptr : &tokens),
+        token_(std::move(token)) {}
+
+  coord::Credential Show() const { return tokens_ == nullptr ? known_ : tokens_->Show(token_); }
+
+ private:
+  const coord::Credential known_;
+  TokenProvider* const tokens_ = nullptr;  // null: `known_` stays so
+  const std::string token_;
+};
+
+}  // namespace quorate::frontend::etcd

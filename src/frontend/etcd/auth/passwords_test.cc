@@ -1,0 +1,55 @@
+#include "frontend/etcd/auth/passwords.h"
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <latch>
+#include <thread>
+#include <utility>
+
+#include "env/disk_testing.h"
+#include "env/posix/os_random.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+// Keeps other threads that bring something until the test lets them.
+class HoldingExecutor final : public env::Executor {
+ public:
+  void Post(std::function<void()> task) override {
+    if (std::this_thread::get_id() != test_) open_.wait();
+    queue_.Post(std::move(task));
+  }
+  env::TimerId After(std::uint64_t delay_ns, std::function<void()> task) override {
+    return queue_.After(delay_ns, std::move(task));
+  }
+  void Cancel(env::TimerId timer) override { queue_.Cancel(timer); }
+  void Open() { open_.count_down(); }
+  bool RunUntil(const std::function<bool()>& ready) { return queue_.RunUntil(ready); }
+
+ private:
+  const std::thread::id test_ = std::this_thread::get_id();
+  std::latch open_{1};
+  env::QueueExecutor queue_;
+};
+
+TEST(PasswordsTest, WhoComesWhileTooManyWaitIsAnsweredToo) {
+  constexpr std::size_t kAsked = Passwords::kWaitingMax + 2;  // one is being looked at
+  HoldingExecutor executor;
+  env::OsRandom random;
+  Passwords passwords(executor, random, kBcryptCostMin, /*apart=*/true);
+  std::size_t answered = 0, refused = 0;
+  for (std::size_t i = 0; i < kAsked; ++i) {
+    passwords.Check("secret", "no hash", [&](const Result<bool>& good) {
+      ++answered;
+      refused += good.ok() ? 0 : 1;
+    });
+  }
+  executor.Open();
+  EXPECT_TRUE(executor.RunUntil([&] { return answered == kAsked; }));
+  EXPECT_GE(refused, 1u);
+  EXPECT_LE(refused, 2u) << "the first may not have been begun yet";
+}
+
+}  // namespace
+}  // namespace quorate::frontend::etcd

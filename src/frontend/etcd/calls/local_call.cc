@@ -1,0 +1,87 @@
+#include "frontend/etcd/calls/local_call.h"
+
+#include <google/protobuf/message_lite.h>
+
+#include "frontend/etcd/errors.h"
+
+namespace quorate::frontend::etcd {
+
+Caller::Caller(const net::ServerCall& call)
+    : token_(call.metadata("token")),
+      authorization_(call.metadata("authorization")),
+      certificate_name_(call.certificate_name()),
+      peer_(call.peer()) {}
+
+std::optional<std::string> Caller::metadata(std::string_view lower_case_name) const {
+  if (lower_case_name == "token") return token_;
+  if (lower_case_name == "authorization") return authorization_;
+  return std::nullopt;
+}
+
+LocalCall::LocalCall(env::Executor& executor, const OpenCall& open, std::shared_ptr<const Caller> caller,
+                     std::string_view path, Events events)
+    : executor_(executor), caller_(std::move(caller)), events_(std::make_shared<const Events>(std::move(events))) {
+  handler_ = open(path, *this);
+  if (handler_ == nullptr) Finish(NotAvailable("this method does not exist"));
+}
+
+LocalCall::~LocalCall() {
+  alive_ = nullptr;
+  HandlerDone();
+}
+
+void LocalCall::HandlerDone() {
+  const std::unique_ptr<net::CallHandler> handler = std::move(handler_);
+  if (handler != nullptr) handler->OnDone();
+}
+
+void LocalCall::Ask(const google::protobuf::MessageLite& request) {
+  if (handler_ != nullptr && !end_.has_value()) handler_->OnMessage(request.SerializeAsString());
+}
+
+void LocalCall::HalfClose() {
+  if (handler_ != nullptr && !end_.has_value()) handler_->OnHalfClose();
+}
+
+void LocalCall::Send(std::string message) {
+  if (end_.has_value()) return;
+  inbox_bytes_ += message.size();
+  inbox_.push_back(std::move(message));
+  Schedule();
+}
+
+void LocalCall::Finish(const Status& status) {
+  if (end_.has_value()) return;
+  // Without its reason: this was one step, and those before it may have been executed.
+  end_.emplace(status.code(), status.message());
+  Schedule();
+}
+
+void LocalCall::Schedule() {
+  if (std::exchange(scheduled_, true)) return;
+  executor_.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
+    if (!alive.expired()) Deliver();
+  });
+}
+
+void LocalCall::Deliver() {
+  scheduled_ = false;
+  const std::weak_ptr<const bool> alive = alive_;
+  const std::shared_ptr<const Events> events = events_;
+  const bool was_over_cap = inbox_bytes_ > net::kCallQueueCapBytes;
+  while (!inbox_.empty()) {
+    const std::string message = std::move(inbox_.front());
+    inbox_.pop_front();
+    inbox_bytes_ -= message.size();
+    events->on_message(message);
+    if (alive.expired()) return;
+  }
+  if (end_.has_value()) {
+    const Status status = *end_;
+    HandlerDone();
+    return events->on_end(status);
+  }
+  if (was_over_cap && handler_ != nullptr) handler_->OnWritable();
+}
+
+}  // namespace quorate::frontend::etcd

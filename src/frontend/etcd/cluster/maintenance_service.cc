@@ -1,0 +1,133 @@
+#include "frontend/etcd/cluster/maintenance_service.h"
+
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "frontend/etcd/errors.h"
+#include "frontend/etcd/kv/convert.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+// As Go's protobuf prints the message, the space at the end included.
+std::string AlarmText(const coord::Alarm& alarm) {
+  std::string text = "memberID:" + std::to_string(alarm.member.value) + " ";
+  if (alarm.type != coord::AlarmType::kNone) text += "alarm:" + std::string(AlarmName(alarm.type)) + " ";
+  return text;
+}
+
+}  // namespace
+
+void MaintenanceService::Status(std::string_view message, const Reply& reply) {
+  etcdserverpb::StatusRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ReadThen<coord::StatusInfo>(wiring_.backend, coord::StatusQuery(), reply,
+                              [this, reply](coord::StatusInfo status, Revision revision) {
+                                const coord::ClusterView view = wiring_.backend.cluster();
+                                etcdserverpb::StatusResponse answer;
+                                FillHeader(wiring_.backend, revision, answer.mutable_header());
+                                answer.set_version(wiring_.options.server_version);
+                                answer.set_dbsize(static_cast<std::int64_t>(status.size_bytes));
+                                // Old revisions are in use until they are compacted, and nothing waits to be given back
+                                // by defragmenting.
+                                answer.set_dbsizeinuse(static_cast<std::int64_t>(status.size_bytes));
+                                answer.set_dbsizequota(wiring_.options.quota_bytes);
+                                answer.set_leader(view.leader.value);
+                                answer.set_raftterm(view.term);
+                                answer.set_raftindex(view.commit.value);
+                                answer.set_raftappliedindex(view.applied.value);
+                                answer.set_islearner(view.self_is_learner);
+                                answer.set_storageversion(wiring_.options.storage_version);
+                                answer.mutable_downgradeinfo();
+                                if (!view.leader) answer.add_errors(NoLeader().message());
+                                for (const coord::Alarm& alarm : status.alarms) answer.add_errors(AlarmText(alarm));
+                                for (std::string& trouble : status.troubles) answer.add_errors(std::move(trouble));
+                                reply.Send(answer);
+                              });
+}
+
+void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
+  etcdserverpb::AlarmRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  const auto type = static_cast<coord::AlarmType>(wire.alarm());
+  const auto answer = [this, reply](Revision revision, const std::vector<coord::Alarm>& alarms) {
+    etcdserverpb::AlarmResponse out;
+    FillHeader(wiring_.backend, revision, out.mutable_header());
+    for (const coord::Alarm& alarm : alarms) {
+      etcdserverpb::AlarmMember* listed = out.add_alarms();
+      listed->set_memberid(alarm.member.value);
+      listed->set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
+    }
+    reply.Send(out);
+  };
+  const bool lists = wire.action() == etcdserverpb::AlarmRequest::GET;
+  // The barrier is there because etcd's clients take this call as a sign that the cluster decides.
+  const auto list = [this, reply, answer, type, lists] {
+    ReadThen<coord::StatusInfo>(wiring_.backend, coord::StatusQuery(), reply,
+                                [answer, type, lists](coord::StatusInfo status, Revision revision) {
+                                  std::erase_if(status.alarms, [type, lists](const coord::Alarm& alarm) {
+                                    return !lists || (type != coord::AlarmType::kNone && alarm.type != type);
+                                  });
+                                  answer(revision, status.alarms);
+                                });
+  };
+  if (lists) return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);  // it is everybody's
+  const coord::AlarmRequest change{wire.action() == etcdserverpb::AlarmRequest::ACTIVATE,
+                                   {ReplicaId(wire.memberid()), type}};
+  wiring_.backend.Admit(reply.context(), coord::Right::kAdmin, [=, this](const quorate::Status& may) {
+    if (!may.ok()) return reply.Fail(may);
+    if (!reply.live()) return;
+    if (type == coord::AlarmType::kNone) {
+      return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);
+    }
+    ProposeThen(wiring_.backend, change, reply, [answer](const coord::CommandOutcome& outcome) {
+      answer(outcome.revision, std::get<coord::AlarmResponse>(outcome.body).alarms);
+    });
+  });
+}
+
+void MaintenanceService::Defragment(std::string_view message, const Reply& reply) {
+  etcdserverpb::DefragmentRequest wire;
+  if (ParseRequest(message, &wire, reply)) reply.Send(etcdserverpb::DefragmentResponse());
+}
+
+void MaintenanceService::MoveLeader(std::string_view message, const Reply& reply) {
+  etcdserverpb::MoveLeaderRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  wiring_.backend.MoveLeader(reply.context(), ReplicaId(wire.targetid()), [reply](const quorate::Status& status) {
+    if (!reply.live()) return;
+    if (!status.ok()) return reply.Fail(status);
+    reply.Send(etcdserverpb::MoveLeaderResponse());
+  });
+}
+
+void MaintenanceService::Hash(std::string_view message, const Reply& reply) {
+  etcdserverpb::HashRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ReadThen<coord::HashKv>(wiring_.backend, coord::HashQuery(), reply,
+                          [this, reply](const coord::HashKv& hash, Revision revision) {
+                            etcdserverpb::HashResponse answer;
+                            FillHeader(wiring_.backend, revision, answer.mutable_header());
+                            answer.set_hash(hash.hash);
+                            reply.Send(answer);
+                          });
+}
+
+void MaintenanceService::HashKv(std::string_view message, const Reply& reply) {
+  etcdserverpb::HashKVRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ReadThen<coord::HashKv>(
+      wiring_.backend, coord::HashQuery{wire.revision()}, reply,
+      [this, reply](const coord::HashKv& hash, Revision revision) {
+        etcdserverpb::HashKVResponse answer;
+        FillHeader(wiring_.backend, revision, answer.mutable_header());
+        answer.set_hash(hash.hash);
+        answer.set_compact_revision(hash.compact_revision > 0 ? hash.compact_revision : -1);  // -1: never compacted
+        answer.set_hash_revision(hash.hash_revision);
+        reply.Send(answer);
+      });
+}
+
+}  // namespace quorate::frontend::etcd

@@ -1,0 +1,30 @@
+// etcdserverpb.Maintenance without Snapshot (snapshot_call.h) and Downgrade (downgrade.h).
+//
+// Used by EtcdFrontend. Thread rule: the reactor's thread. Status, Hash and HashKV speak of this member alone, without
+// a read barrier: they exist to compare members.
+#pragma once
+
+#include <string_view>
+
+#include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/wiring.h"
+
+namespace quorate::frontend::etcd {
+
+class MaintenanceService {
+ public:
+  explicit MaintenanceService(const Wiring& wiring) : wiring_(wiring) {}
+
+  void Status(std::string_view message, const Reply& reply);
+  void Alarm(std::string_view message, const Reply& reply);
+  // Answered at once: the engine compacts itself in the background, and nothing stops for it.
+  void Defragment(std::string_view message, const Reply& reply);
+  void MoveLeader(std::string_view message, const Reply& reply);
+  void Hash(std::string_view message, const Reply& reply);
+  void HashKv(std::string_view message, const Reply& reply);
+
+ private:
+  const Wiring& wiring_;
+};
+
+}  // namespace quorate::frontend::etcd

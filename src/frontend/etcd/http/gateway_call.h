@@ -1,0 +1,90 @@
+// GatewayCall: one request of the JSON gateway, seen by its handler as a call like any other.
+//
+// Made by Gateway; the exchange's handler and the call in one. Thread rule: the reactor's thread. Invariants:
+//  1. ServerCall's methods only write to the exchange; the handler is entered from Start, OnWritable, the deadline's
+//  timer and OnDone.
+//  2. Of a stream of requests no more is read than the client has taken answers to: while more than kCallQueueCapBytes
+//  wait for it, the rest of the body waits as it came.
+//  3. The handler is opened with the first request; of a body that goes on (a websocket's) with the line that has it.
+//  No request is longer than a line.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "env/executor.h"
+#include "frontend/etcd/http/gateway.h"
+#include "net/grpc_server.h"
+#include "net/http_server.h"
+
+namespace quorate::frontend::etcd {
+
+class GatewayCall final : public net::HttpHandler, public net::ServerCall {
+ public:
+  GatewayCall(const GatewayMethod& method, net::HttpRequest& request, net::HttpExchange& exchange,
+              env::Executor& executor, const Gateway::Open& open)
+      : method_(method),
+        open_(open),
+        goes_on_(request.goes_on),
+        body_(std::move(request.body)),
+        headers_(std::move(request.headers)),
+        exchange_(exchange),
+        executor_(executor) {}
+  ~GatewayCall() override { CancelTimer(); }
+
+  void Start();
+
+  void OnBody(std::string_view line) override;
+  void OnWritable() override;
+  void OnDone() override;
+
+  void Send(std::string message) override;
+  void Finish(const Status& status) override;
+  std::size_t queued_bytes() const override { return exchange_.queued_bytes(); }
+  bool HasRoom(net::AnswerSize size) const override { return exchange_.HasRoom(size); }
+  void WhenRoom(net::AnswerSize size, std::function<void()> start) override;
+  void Reserve(std::size_t bytes) override;
+  std::optional<std::string> metadata(std::string_view lower_case_name) const override;
+  std::uint64_t deadline_ns() const override { return deadline_ns_; }
+  std::string peer() const override { return exchange_.peer(); }
+
+ private:
+  Status SetDeadline();
+  void Open();
+  // The next message of the body, encoded. Nothing: there is none, or (with `error`) it is malformed.
+  std::optional<std::string> NextRequest(std::string* error);
+  void Feed();
+  void HalfClose();
+  void Fail(const Status& status);
+  void HandlerDone();
+  void CancelTimer();
+
+  const GatewayMethod& method_;
+  const Gateway::Open& open_;
+  const bool goes_on_;
+  std::string body_;
+  const net::HttpHeaders headers_;
+  net::HttpExchange& exchange_;
+  env::Executor& executor_;
+  std::unique_ptr<net::CallHandler> handler_;
+  std::size_t read_ = 0;  // of the body
+  std::optional<std::string> answer_;
+  std::uint64_t deadline_ns_ = 0;
+  env::TimerId timer_ = 0;
+  struct {
+    bool begun = false;
+    bool finished = false;
+    bool half_closed = false;
+  } state_;
+};
+
+// What every answer on the client port has: etcd lets pages of any origin ask.
+void AddCrossOriginHeaders(net::HttpResponse* response);
+net::HttpResponse PlainText(int status, std::string text);
+
+}  // namespace quorate::frontend::etcd

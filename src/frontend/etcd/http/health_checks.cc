@@ -1,0 +1,88 @@
+#include "frontend/etcd/http/health_checks.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "frontend/etcd/http/gateway_call.h"
+#include "frontend/etcd/http/query.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+constexpr std::string_view kDataCorruption = "data_corruption";
+constexpr std::string_view kSerializableRead = "serializable_read";
+constexpr std::string_view kLinearizableRead = "linearizable_read";
+constexpr std::string_view kNonLearner = "non_learner";
+
+std::vector<std::string_view> ChecksOf(std::string_view root) {
+  if (root == "/livez") return {kSerializableRead};
+  if (root == "/readyz") return {kDataCorruption, kSerializableRead, kLinearizableRead, kNonLearner};
+  return {};
+}
+
+// Of a root all of them, of a path below it the one of that name.
+std::vector<std::string_view> ChecksAt(std::string_view path) {
+  const std::size_t slash = path.find('/', 1);
+  std::vector<std::string_view> checks = ChecksOf(path.substr(0, slash));
+  if (slash == std::string_view::npos) return checks;
+  const std::string_view only = path.substr(slash + 1);
+  std::erase_if(checks, [only](std::string_view check) { return check != only; });
+  return checks;
+}
+
+}  // namespace
+
+bool HealthChecks::IsPath(std::string_view path) {
+  return !ChecksAt(path).empty();
+}
+
+bool HealthChecks::Handle(std::string_view path, std::string_view query,
+                          const std::function<void(net::HttpResponse)>& done) {
+  std::vector<std::string_view> checks = ChecksAt(path);
+  if (checks.empty()) return false;
+  if (path.find('/', 1) == std::string_view::npos) {
+    std::erase_if(checks, [query](std::string_view check) { return QueryHas(query, "exclude", check); });
+  }
+  const bool verbose = QueryNames(query, "verbose");
+  const auto report = [this, checks, verbose, done](const Status& barrier) {
+    wiring_.backend.Read({}, coord::StatusQuery(), [=, this](const Result<coord::Answer>& status) {
+      const auto* known = status.ok() ? &std::get<coord::StatusInfo>(status->body).alarms : nullptr;
+      done(Report(checks, barrier, known == nullptr ? std::vector<coord::Alarm>() : *known, verbose));
+    });
+  };
+  if (std::find(checks.begin(), checks.end(), kLinearizableRead) == checks.end()) {
+    report({});
+  } else {
+    wiring_.backend.ReadBarrier({}, report);  // first: what the others look at is as new as it says
+  }
+  return true;
+}
+
+net::HttpResponse HealthChecks::Report(const std::vector<std::string_view>& checks, const Status& barrier,
+                                       const std::vector<coord::Alarm>& alarms, bool verbose) const {
+  std::string report;
+  bool failed = false;
+  for (const std::string_view check : checks) {
+    const Status status = check == kLinearizableRead ? barrier : Look(check, alarms);
+    failed = failed || !status.ok();
+    report.append(status.ok() ? "[+]" : "[-]").append(check);
+    report.append(status.ok() ? " ok" : " failed: " + status.message()).append("\n");
+  }
+  if (failed) return PlainText(503, report + "\n");
+  return PlainText(200, verbose ? report + "ok\n" : "ok\n");
+}
+
+Status HealthChecks::Look(std::string_view check, const std::vector<coord::Alarm>& alarms) const {
+  if (check == kDataCorruption) {
+    for (const coord::Alarm& alarm : alarms) {
+      if (alarm.type == coord::AlarmType::kCorrupt) return Status::DataLoss("alarm activated: CORRUPT");
+    }
+  } else if (check == kNonLearner && wiring_.backend.cluster().self_is_learner) {
+    return Status::FailedPrecondition("not supported for learner");
+  }
+  return {};  // of a serializable read: reading this member's state cannot fail
+}
+
+}  // namespace quorate::frontend::etcd

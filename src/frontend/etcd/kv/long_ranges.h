@@ -1,0 +1,44 @@
+// LongRanges: answers to KV.Range that take longer than one turn of the reactor's loop should: read and encoded part by
+// part, so that everybody else waits for a part at most.
+//
+// Owned by KvService. Thread rule: the reactor's thread.
+// Invariants: at most kAtOnce answers are being made, each in one's own memory; the others hold nothing until it is
+// their turn. A client that goes away ends its reading with the part in hand.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+
+#include "frontend/etcd/calls/step_queue.h"
+#include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/kv/range_reader.h"
+#include "frontend/etcd/wiring.h"
+
+namespace quorate::frontend::etcd {
+
+class LongRanges {
+ public:
+  static constexpr std::size_t kAtOnce = 4;  // more than one, since one may have to wait for the disk
+
+  LongRanges(const Wiring& wiring, StepQueue& steps) : wiring_(wiring), steps_(steps) {}
+
+  // REQUIRES RangeReader::Takes(request); its read barrier is passed.
+  void Answer(const Reply& reply, const coord::RangeRequest& request);
+
+ private:
+  struct Task;
+  using TaskPtr = std::shared_ptr<Task>;
+
+  void Begin(const TaskPtr& task);
+  void ReadPart(const TaskPtr& task);
+  void OnPart(const TaskPtr& task, const Result<RangeReader::Part>& part);
+  void End();  // of one that was begun
+
+  const Wiring& wiring_;
+  StepQueue& steps_;
+  std::deque<TaskPtr> waiting_;
+  std::size_t begun_ = 0;
+};
+
+}  // namespace quorate::frontend::etcd

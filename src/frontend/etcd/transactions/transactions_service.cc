@@ -1,0 +1,395 @@
+#include "frontend/etcd/transactions/transactions_service.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "dtx/wire.h"
+#include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/errors.h"
+#include "quorate/transactions.pb.h"
+#include "txn/names.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+constexpr int kStaleMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
+constexpr std::uint64_t kFutureMs = 3'600'000;  // by which a caller's clock may be ahead
+constexpr std::int64_t kLimitMaxMs = 3'600'000;
+constexpr std::size_t kDatabasesMax = 32;
+constexpr std::int64_t kPage = 1'000;
+
+// One request, transactions of the store one after the other, one answer.
+template <class Request>
+class LedgerRequest : public net::CallHandler {
+ public:
+  LedgerRequest(TransactionsService& service, net::ServerCall& call)
+      : service_(service), caller_(std::make_shared<const Caller>(call)), reply_(call) {}
+
+  void OnMessage(std::string_view message) final {
+    if (std::exchange(received_, true) || !ParseRequest(message, &request_, reply_)) return;
+    if (const Status good = Check(); !good.ok()) return reply_.Fail(good);
+    Identify();
+  }
+  void OnHalfClose() final {
+    if (!received_) reply_.Fail(MissingRequest());
+  }
+  void OnDone() final {
+    reply_.Abandon();
+    step_.reset();
+  }
+
+ protected:
+  virtual Status Check() = 0;
+  virtual void Run() = 0;  // the identity is known
+
+  const txn::LedgerIdentity& identity() { return *service_.identity(); }
+
+  // Asks the store, as long as `call` has something to ask.
+  void Ask(std::shared_ptr<txn::LedgerCall> call, std::function<void()> then,
+           const quorate::v1::DecideRequest* program = nullptr) {
+    const txn::StoreTransaction asked = call->next();
+    Txn(dtx::ToTxn(asked, program),
+        [this, asked, call, then = std::move(then), program](const etcdserverpb::TxnResponse& answer) {
+          header_ = answer.header();
+          answer_ = answer;
+          if (call->On(dtx::FromTxn(asked, answer))) return Ask(call, then, program);
+          then();
+        });
+  }
+  void Txn(const etcdserverpb::TxnRequest& request, std::function<void(const etcdserverpb::TxnResponse&)> then) {
+    Step<etcdserverpb::TxnResponse>("/etcdserverpb.KV/Txn", request, std::move(then));
+  }
+  template <class Answer>
+  void Step(std::string_view path, const google::protobuf::MessageLite& request,
+            std::function<void(const Answer&)> then) {
+    auto answer = std::make_shared<Answer>();
+    step_ = std::make_unique<LocalCall>(
+        service_.executor(), service_.open(), caller_, path,
+        LocalCall::Events{.on_message = [answer](const std::string& message) { answer->ParseFromString(message); },
+                          .on_end =
+                              [this, answer, then = std::move(then)](const Status& status) {
+                                if (!status.ok()) return reply_.Fail(status);
+                                then(*answer);
+                              }});
+    step_->Ask(request);
+  }
+  // The ledger is another than was believed: who it is, and then all of it again.
+  void Again() {
+    service_.identity().reset();
+    if (++stale_ > kStaleMax)
+      return reply_.Fail(Status::Unavailable("the ledger of transactions changes all the time"));
+    Identify();
+  }
+
+  TransactionsService& service_;
+  const std::shared_ptr<const Caller> caller_;
+  Reply reply_;
+  Request request_;
+  etcdserverpb::ResponseHeader header_;  // of the last answer
+  etcdserverpb::TxnResponse answer_;
+
+ private:
+  void Identify() {
+    if (service_.identity()) return Run();
+    auto identify = std::make_shared<txn::Identify>(service_.random().Next());
+    Ask(identify, [this, identify] {
+      service_.identity() = identify->identity();
+      Run();
+    });
+  }
+
+  std::unique_ptr<LocalCall> step_;
+  bool received_ = false;
+  int stale_ = 0;
+};
+
+Status CheckId(const std::string& id) {
+  if (txn::MadeAtMs(id)) return Status::Ok();
+  return Status::InvalidArgument(
+      "a transaction's id is milliseconds since 1970, a dash and 1 to 22 letters or digits: "
+      "1766327211123-4f2a9c");
+}
+std::uint32_t AttemptOf(std::uint32_t given) {
+  return std::max(given, 1u);
+}
+
+class BeginCall final : public LedgerRequest<quorate::v1::BeginRequest> {
+ public:
+  using LedgerRequest::LedgerRequest;
+
+ private:
+  Status Check() override {
+    const std::uint64_t now = service_.now_ms();
+    if (request_.id().empty()) request_.set_id(txn::MakeTransactionId(now, service_.random().Next()));
+    if (Status good = CheckId(request_.id()); !good.ok()) return good;
+    const std::uint64_t made = *txn::MadeAtMs(request_.id());
+    if (made + kTransactionRetentionMs < now) {
+      return Status::FailedPrecondition("transaction " + request_.id() +
+                                        " is expired: what became of it is not known any more");
+    }
+    if (made > now + kFutureMs) return Status::InvalidArgument("the id " + request_.id() + " is of the future");
+    if (request_.limit_ms() < 0 || request_.limit_ms() > kLimitMaxMs)
+      return Status::InvalidArgument("limit_ms is at most " + std::to_string(kLimitMaxMs));
+    databases_.assign(request_.databases().begin(), request_.databases().end());
+    std::sort(databases_.begin(), databases_.end());
+    databases_.erase(std::unique(databases_.begin(), databases_.end()), databases_.end());
+    if (databases_.size() > kDatabasesMax)
+      return Status::InvalidArgument("at most " + std::to_string(kDatabasesMax) + " databases take part");
+    for (const std::string& name : databases_) {
+      if (!txn::IsDatabaseName(name))
+        return Status::InvalidArgument("a database's name is 1 to 32 letters, digits, '-', '_' or '.'");
+    }
+    return Status::Ok();
+  }
+  void Run() override {
+    const std::uint64_t now = service_.now_ms();
+    const std::uint64_t limit = request_.limit_ms() == 0 ? kTransactionLimitMs : std::uint64_t(request_.limit_ms());
+    auto begin = std::make_shared<txn::Begin>(
+        identity(), txn::BeginArguments{request_.id(), databases_, now, now + limit, request_.retry()});
+    Ask(begin, [this, begin] {
+      if (begin->stale()) return Again();
+      if (!begin->result().ok()) return reply_.Fail(begin->result().status());
+      quorate::v1::Transaction answer = dtx::ToTransaction(*begin->result(), identity().service);
+      *answer.mutable_header() = header_;
+      reply_.Send(answer);
+    });
+  }
+  std::vector<std::string> databases_;
+};
+
+// Decide, Abort and Resolve.
+template <class Request>
+class DecidingCall : public LedgerRequest<Request> {
+ public:
+  using LedgerRequest<Request>::LedgerRequest;
+
+ protected:
+  void Settle(txn::DecideArguments arguments, const quorate::v1::DecideRequest* program) {
+    arguments.now_ms = this->service_.now_ms();
+    auto decide = std::make_shared<txn::Decide>(this->identity(), std::move(arguments));
+    this->Ask(
+        decide,
+        [this, decide, program] {
+          if (decide->stale()) return this->Again();
+          if (!decide->result().ok()) return this->reply_.Fail(decide->result().status());
+          quorate::v1::DecideResponse answer;
+          *answer.mutable_header() = this->header_;
+          answer.set_outcome(static_cast<quorate::v1::Outcome>(*decide->result()));
+          answer.set_repeated(decide->repeated());
+          answer.set_compares_failed(decide->compares_failed());
+          if (program != nullptr && this->answer_.succeeded()) AddResponses(*program, &answer);
+          this->reply_.Send(answer);
+        },
+        program);
+  }
+
+ private:
+  // The program's operations come last.
+  void AddResponses(const quorate::v1::DecideRequest& program, quorate::v1::DecideResponse* answer) {
+    const auto& all = this->answer_.responses();
+    for (int i = all.size() - program.success_size(); i < all.size(); ++i) *answer->add_responses() = all[i];
+  }
+};
+
+class DecideCall final : public DecidingCall<quorate::v1::DecideRequest> {
+ public:
+  using DecidingCall::DecidingCall;
+
+ private:
+  Status Check() override {
+    const Status good = CheckId(request_.id());
+    return good.ok() ? dtx::CheckProgram(request_) : good;
+  }
+  void Run() override {
+    Settle({.id = request_.id(),
+            .attempt = AttemptOf(request_.attempt()),
+            .wanted = txn::Outcome::kCommit,
+            .with_program = true,
+            .digest = dtx::Digest(request_)},
+           &request_);
+  }
+};
+
+class AbortCall final : public DecidingCall<quorate::v1::AbortRequest> {
+ public:
+  using DecidingCall::DecidingCall;
+
+ private:
+  Status Check() override { return CheckId(request_.id()); }
+  void Run() override {
+    Settle({.id = request_.id(),
+            .attempt = AttemptOf(request_.attempt()),
+            .wanted = txn::Outcome::kAbort,
+            .why = request_.why().empty() ? "its program said so" : request_.why().substr(0, 1'000)},
+           nullptr);
+  }
+};
+
+class ResolveCall final : public DecidingCall<quorate::v1::ResolveRequest> {
+ public:
+  using DecidingCall::DecidingCall;
+
+ private:
+  Status Check() override {
+    if (request_.accept_restored()) return Status::Ok();
+    if (request_.outcome() != quorate::v1::COMMIT && request_.outcome() != quorate::v1::ABORT)
+      return Status::InvalidArgument("outcome is COMMIT or ABORT");
+    if (request_.who().empty() || request_.why().empty())
+      return Status::InvalidArgument("who decides, and why, is recorded: both are wanted");
+    return CheckId(request_.id());
+  }
+  void Run() override {
+    if (!request_.accept_restored()) {
+      return Settle({.id = request_.id(),
+                     .attempt = AttemptOf(request_.attempt()),
+                     .wanted = request_.outcome() == quorate::v1::COMMIT ? txn::Outcome::kCommit : txn::Outcome::kAbort,
+                     .why = request_.who().substr(0, 200) + ": " + request_.why().substr(0, 1'000),
+                     .by_person = true},
+                    nullptr);
+    }
+    Txn(dtx::ToTxn(txn::AcceptRestored(identity()), nullptr), [this](const etcdserverpb::TxnResponse& answer) {
+      if (!answer.succeeded()) return Again();
+      service_.identity().reset();
+      quorate::v1::DecideResponse done;
+      *done.mutable_header() = answer.header();
+      reply_.Send(done);
+    });
+  }
+};
+
+// Reads ranges of the ledger.
+template <class Request>
+class ReadingCall : public LedgerRequest<Request> {
+ public:
+  using LedgerRequest<Request>::LedgerRequest;
+
+ protected:
+  void Read(const txn::KeyRange& range, std::int64_t limit,
+            std::function<void(const txn::StoreAnswer&, bool more)> then) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(range.first);
+    request.set_range_end(range.end);
+    request.set_limit(limit);
+    this->template Step<etcdserverpb::RangeResponse>(
+        "/etcdserverpb.KV/Range", request, [this, then = std::move(then)](const etcdserverpb::RangeResponse& answer) {
+          this->header_ = answer.header();
+          txn::StoreAnswer found;
+          dtx::AddRange(answer, &found);
+          then(found, answer.more());
+        });
+  }
+};
+
+class GetCall final : public ReadingCall<quorate::v1::GetRequest> {
+ public:
+  using ReadingCall::ReadingCall;
+
+ private:
+  Status Check() override { return CheckId(request_.id()); }
+  void Run() override {
+    Read(txn::EntriesOf(request_.id()), 0, [this](const txn::StoreAnswer& found, bool) {
+      const std::vector<txn::Entry> attempts = txn::ParseEntries(found.found);
+      quorate::v1::Transaction answer;
+      if (attempts.empty()) {
+        answer.set_id(request_.id());
+        answer.set_outcome(quorate::v1::EXPIRED);
+      } else {
+        answer = dtx::ToTransaction(attempts.back(), identity().service);
+      }
+      *answer.mutable_header() = header_;
+      reply_.Send(answer);
+    });
+  }
+};
+
+class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
+ public:
+  using ReadingCall::ReadingCall;
+
+ private:
+  Status Check() override { return request_.after().empty() ? Status::Ok() : CheckId(request_.after()); }
+  void Run() override {
+    limit_ = request_.limit() <= 0 ? kPage : std::min(request_.limit(), kPage);
+    answer_.set_restored(identity().restored != 0);
+    if (request_.all()) {
+      // Each has up to three keys; a page ends with a whole one.
+      return Read(txn::AllEntries(request_.after()), 3 * limit_ + 3,
+                  [this](const txn::StoreAnswer& found, bool more) { Send(txn::ParseEntries(found.found), more); });
+    }
+    Read(txn::OpenEntries(request_.after()), limit_, [this](const txn::StoreAnswer& found, bool more) {
+      const auto open = txn::ParseOpen(found.found);
+      if (open.empty()) return Send({}, false);
+      txn::StoreTransaction read;
+      for (const auto& [id, attempt] : open) read.reads.push_back(txn::EntriesOf(id));
+      ReadEach(read.reads, 0, more);
+    });
+  }
+  void ReadEach(std::vector<txn::KeyRange> ranges, std::size_t at, bool more) {
+    if (at == ranges.size()) return Send(std::move(entries_), more);
+    const txn::KeyRange range = ranges[at];
+    Read(range, 0, [this, ranges = std::move(ranges), at, more](const txn::StoreAnswer& found, bool) mutable {
+      for (txn::Entry& entry : txn::ParseEntries(found.found)) {
+        if (entry.outcome == txn::Outcome::kOpen) entries_.push_back(std::move(entry));
+      }
+      ReadEach(std::move(ranges), at + 1, more);
+    });
+  }
+  void Send(std::vector<txn::Entry> entries, bool more) {
+    if (entries.size() > static_cast<std::size_t>(limit_)) {
+      entries.resize(static_cast<std::size_t>(limit_));
+      more = true;
+    } else if (more && request_.all() && entries.size() > 1) {
+      entries.pop_back();  // the rest of its keys may lie on the next page
+    }
+    for (const txn::Entry& entry : entries) *answer_.add_transactions() = dtx::ToTransaction(entry, identity().service);
+    answer_.set_more(more);
+    *answer_.mutable_header() = header_;
+    reply_.Send(answer_);
+  }
+  std::int64_t limit_ = kPage;
+  std::vector<txn::Entry> entries_;
+  quorate::v1::ListResponse answer_;
+};
+
+}  // namespace
+
+TransactionsService::TransactionsService(env::Executor& executor, env::Random& random, OpenCall open,
+                                         std::function<std::uint64_t()> wall_ms)
+    : executor_(executor), random_(random), open_(std::move(open)), wall_ms_(std::move(wall_ms)) {}
+
+std::unique_ptr<net::CallHandler> TransactionsService::Open(std::string_view path, net::ServerCall& call) {
+  constexpr std::string_view kService = "/quorate.v1.Transactions/";
+  if (!path.starts_with(kService)) return nullptr;
+  const std::string_view method = path.substr(kService.size());
+  if (method == "Begin") return OpenBegin(call);
+  if (method == "Decide") return OpenDecide(call);
+  if (method == "Abort") return OpenAbort(call);
+  if (method == "Get") return OpenGet(call);
+  if (method == "List") return OpenList(call);
+  if (method == "Resolve") return OpenResolve(call);
+  return nullptr;
+}
+
+std::unique_ptr<net::CallHandler> TransactionsService::OpenBegin(net::ServerCall& call) {
+  return std::make_unique<BeginCall>(*this, call);
+}
+std::unique_ptr<net::CallHandler> TransactionsService::OpenDecide(net::ServerCall& call) {
+  return std::make_unique<DecideCall>(*this, call);
+}
+std::unique_ptr<net::CallHandler> TransactionsService::OpenAbort(net::ServerCall& call) {
+  return std::make_unique<AbortCall>(*this, call);
+}
+std::unique_ptr<net::CallHandler> TransactionsService::OpenGet(net::ServerCall& call) {
+  return std::make_unique<GetCall>(*this, call);
+}
+std::unique_ptr<net::CallHandler> TransactionsService::OpenList(net::ServerCall& call) {
+  return std::make_unique<ListCall>(*this, call);
+}
+std::unique_ptr<net::CallHandler> TransactionsService::OpenResolve(net::ServerCall& call) {
+  return std::make_unique<ResolveCall>(*this, call);
+}
+
+}  // namespace quorate::frontend::etcd

@@ -1,0 +1,266 @@
+#include "frontend/etcd/watch/watch_stream.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "coord/errors.h"
+#include "frontend/etcd/errors.h"
+#include "frontend/etcd/kv/convert.h"
+#include "frontend/etcd/kv/wire_encoder.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+constexpr std::int64_t kNoWatchId = -1;  // of a refused watch, and of a reply that speaks for all watches
+constexpr std::uint64_t kProgressIntervalMinNs = 100'000'000;
+constexpr std::size_t kFragmentOverhead = 512 << 10;  // etcd fragments at its request limit plus this
+
+coord::WatchRequest RequestFromWire(etcdserverpb::WatchCreateRequest* wire) {
+  coord::WatchRequest request;
+  request.key = std::move(*wire->mutable_key());
+  if (request.key.empty()) request.key = std::string(1, '\0');
+  request.end = std::move(*wire->mutable_range_end());
+  request.start_revision = wire->start_revision();
+  request.prev_kv = wire->prev_kv();
+  for (const int filter : wire->filters()) {
+    if (filter == etcdserverpb::WatchCreateRequest::NOPUT) request.no_put = true;
+    if (filter == etcdserverpb::WatchCreateRequest::NODELETE) request.no_delete = true;
+  }
+  return request;
+}
+
+// As Go prints the error: that is what etcd's clients look for here.
+std::string InFull(const Status& status) {
+  const char* code = status.code() == StatusCode::kUnauthenticated    ? "Unauthenticated"
+                     : status.code() == StatusCode::kPermissionDenied ? "PermissionDenied"
+                                                                      : "InvalidArgument";
+  return std::string("rpc error: code = ") + code + " desc = " + status.message();
+}
+
+bool IsEmptyRange(const coord::WatchRequest& request) {
+  const bool from_key = request.end.size() == 1 && request.end[0] == '\0';
+  return !request.end.empty() && !from_key && request.key >= request.end;
+}
+
+}  // namespace
+
+WatchStream::WatchStream(const Wiring& wiring, LeaderMonitor& leader_monitor, net::ServerCall& call,
+                         std::shared_ptr<CallAuth> who)
+    : wiring_(wiring), leader_monitor_(leader_monitor), who_(std::move(who)), call_(&call) {
+  if (LeaderMonitor::Requires(call)) leader_monitor_.Add(this);
+}
+
+void WatchStream::OnMessage(std::string_view message) {
+  if (call_ == nullptr) return;
+  etcdserverpb::WatchRequest request;
+  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
+    return End(MalformedRequest(request.GetTypeName()));
+  }
+  switch (request.request_union_case()) {
+    case etcdserverpb::WatchRequest::kCreateRequest:
+      return Create(request.mutable_create_request());
+    case etcdserverpb::WatchRequest::kCancelRequest:
+      return Cancel(request.cancel_request().watch_id());
+    case etcdserverpb::WatchRequest::kProgressRequest:
+      return ReportProgress();
+    case etcdserverpb::WatchRequest::REQUEST_UNION_NOT_SET:
+      return;  // a request of a newer API; etcd passes over it too
+  }
+}
+
+coord::RequestContext WatchStream::context() const {
+  coord::RequestContext context;
+  context.who = who_->Show();
+  return context;
+}
+
+void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
+  const std::int64_t wanted_id = request->watch_id();
+  Watch watch;
+  watch.progress_notify = request->progress_notify();
+  watch.fragment = request->fragment();
+  coord::WatchRequest coord_request = RequestFromWire(request);
+  if (const std::string wrong = WrongWith(coord_request, wanted_id); !wrong.empty()) {
+    // Who may not watch the keys is told that first.
+    return wiring_.backend.Read(context(), coord::MayReadQuery{coord_request.key, coord_request.end},
+                                [this, wrong, alive = std::weak_ptr<const bool>(alive_)](const auto& may) {
+                                  if (alive.expired() || call_ == nullptr) return;
+                                  RefuseCreate(may.ok() ? wrong : InFull(may.status()));
+                                });
+  }
+  std::int64_t id = wanted_id;
+  if (id == 0) {
+    while (watches_.contains(next_id_)) ++next_id_;
+    id = next_id_++;
+  }
+  watch.start_revision = coord_request.start_revision;
+  coord_request.id = id;
+  watches_.emplace(id, watch);
+  const coord::WatchHandle handle = wiring_.backend.Watch(
+      context(), std::move(coord_request), this, [this, id](const Result<Revision>& began) { OnCreated(id, began); });
+  if (const auto found = watches_.find(id); found != watches_.end()) found->second.handle = handle;
+}
+
+void WatchStream::OnCreated(std::int64_t id, const Result<Revision>& began) {
+  if (!began.ok()) {
+    watches_.erase(id);
+    return RefuseCreate(InFull(began.status()));
+  }
+  etcdserverpb::WatchResponse response;
+  FillResponse(id, *began, &response);
+  response.set_created(true);
+  Send(response);
+  if (watches_.at(id).progress_notify && progress_timer_ == 0) ArmProgressTimer();
+}
+
+std::string WatchStream::WrongWith(const coord::WatchRequest& request, std::int64_t wanted_id) const {
+  if (request.start_revision < 0) return coord::errors::Compacted().message();
+  if (IsEmptyRange(request)) return "mvcc: watcher range is empty";
+  if (wanted_id != 0 && watches_.contains(wanted_id)) return "mvcc: duplicate watch ID provided on the WatchStream";
+  return watches_.size() >= wiring_.options.watches_per_stream ? TooManyRequests().message() : "";
+}
+
+void WatchStream::RefuseCreate(const std::string& reason) {
+  etcdserverpb::WatchResponse response;
+  FillResponse(kNoWatchId, revision(), &response);
+  response.set_created(true);
+  response.set_canceled(true);
+  response.set_cancel_reason(reason);
+  Send(response);
+}
+
+void WatchStream::Cancel(std::int64_t id) {
+  const auto found = watches_.find(id);
+  if (found == watches_.end()) return;
+  wiring_.backend.CancelWatch(found->second.handle);
+  watches_.erase(found);
+  etcdserverpb::WatchResponse response;
+  FillResponse(id, revision(), &response);
+  response.set_canceled(true);
+  Send(response);
+}
+
+void WatchStream::WhenSynced(const std::vector<std::int64_t>& ids, std::function<void(Revision)> answer) {
+  std::vector<coord::WatchHandle> handles;
+  Revision start = 0;  // the store has to have reached the last of them
+  for (const std::int64_t id : ids) {
+    handles.push_back(watches_.at(id).handle);
+    start = std::max(start, watches_.at(id).start_revision);
+  }
+  wiring_.backend.AskProgress(std::move(handles),
+                              [this, start, answer = std::move(answer),
+                               alive = std::weak_ptr<const bool>(alive_)](std::optional<Revision> reached) {
+                                if (!alive.expired() && call_ != nullptr && reached && *reached >= start)
+                                  answer(*reached);
+                              });
+}
+
+// For all watches at once, or not at all.
+void WatchStream::ReportProgress() {
+  if (watches_.empty()) return;
+  std::vector<std::int64_t> ids;
+  for (const auto& [id, watch] : watches_) ids.push_back(id);
+  WhenSynced(ids, [this](Revision reached) {
+    etcdserverpb::WatchResponse response;
+    FillResponse(kNoWatchId, reached, &response);
+    Send(response);
+  });
+}
+
+void WatchStream::ReportIdleWatches() {
+  bool wanted = false;
+  std::vector<std::int64_t> idle;
+  for (auto& [id, watch] : watches_) {
+    if (!watch.progress_notify) continue;
+    wanted = true;
+    if (std::exchange(watch.idle, true)) idle.push_back(id);
+  }
+  for (const std::int64_t id : idle) {
+    WhenSynced({id}, [this, id](Revision reached) {
+      etcdserverpb::WatchResponse response;
+      FillResponse(id, reached, &response);
+      Send(response);
+    });
+  }
+  if (wanted) ArmProgressTimer();
+}
+
+void WatchStream::ArmProgressTimer() {
+  const std::uint64_t interval = std::max(wiring_.options.progress_interval_ns, kProgressIntervalMinNs);
+  // The jitter keeps streams that were opened together, as after a restart, from all reporting at once.
+  const std::uint64_t delay = interval + wiring_.random.Below(interval / 10);
+  progress_timer_ = wiring_.executor.After(delay, [this] {
+    progress_timer_ = 0;
+    ReportIdleWatches();
+  });
+}
+
+void WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
+  const auto found = watches_.find(id);
+  if (call_ == nullptr || found == watches_.end()) return;
+  Watch& watch = found->second;
+  watch.idle = false;
+  etcdserverpb::WatchResponse frame;  // what every fragment has before its events
+  FillResponse(id, revision, &frame);
+  etcdserverpb::WatchResponse more;
+  more.set_fragment(true);
+  std::string encoded = frame.SerializeAsString();
+  int held = 0;
+  for (const coord::WatchEvent& event : events) {
+    const std::size_t before = encoded.size();
+    AppendWatchEvent(event, &encoded);
+    ++held;
+    if (!watch.fragment || held < 2 || encoded.size() < wiring_.options.max_request_bytes + kFragmentOverhead) continue;
+    // This event opens the next fragment. A field may come anywhere in a message: the mark goes to the end.
+    std::string next = frame.SerializeAsString().append(encoded, before);
+    encoded.resize(before);
+    more.AppendToString(&encoded);
+    call_->Send(std::exchange(encoded, std::move(next)));
+    held = 1;
+  }
+  call_->Send(std::move(encoded));
+}
+
+void WatchStream::OnCompacted(std::int64_t id, Revision compact_revision) {
+  if (call_ == nullptr || watches_.erase(id) == 0) return;
+  etcdserverpb::WatchResponse response;
+  FillResponse(id, 0, &response);  // as etcd: this reply speaks of no revision of the store
+  response.set_canceled(true);
+  response.set_compact_revision(compact_revision);
+  Send(response);
+}
+
+bool WatchStream::CanTake() const {
+  return call_ != nullptr && call_->queued_bytes() <= net::kCallQueueCapBytes &&
+         call_->HasRoom(net::AnswerSize::kSmall);
+}
+
+void WatchStream::OnNoLeader() {
+  End(NoLeader());
+}
+
+void WatchStream::Send(const etcdserverpb::WatchResponse& response) {
+  call_->Send(response.SerializeAsString());
+}
+
+void WatchStream::FillResponse(std::int64_t id, Revision revision, etcdserverpb::WatchResponse* response) const {
+  FillHeader(wiring_.backend, revision, response->mutable_header());
+  response->set_watch_id(id);
+}
+
+void WatchStream::End(const Status& status) {
+  net::ServerCall* call = call_;
+  Close();
+  if (call != nullptr) call->Finish(status);
+}
+
+void WatchStream::Close() {
+  call_ = nullptr;
+  leader_monitor_.Remove(this);
+  if (progress_timer_ != 0) wiring_.executor.Cancel(std::exchange(progress_timer_, 0));
+  for (const auto& [id, watch] : watches_) wiring_.backend.CancelWatch(watch.handle);
+  watches_.clear();
+}
+
+}  // namespace quorate::frontend::etcd

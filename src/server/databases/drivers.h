@@ -1,0 +1,40 @@
+// Drivers: `serve --databases`. Keeps quorate-drivers running beside this member, and is the port by which that speaks
+// to it: a socket file in the data directory, which belongs to whoever runs the server. Who comes in there is the
+// server itself, so it needs neither a certificate nor a user.
+//
+// Made by Node. Thread rule: the reactor's thread.
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "base/result.h"
+#include "env/posix/asio_executor.h"
+#include "frontend/etcd/etcd_frontend.h"
+#include "net/grpc_server.h"
+#include "net/listener.h"
+#include "net/reactor.h"
+#include "server/config/config.h"
+#include "server/databases/drivers_process.h"
+
+namespace quorate::server {
+
+class Drivers final : public net::GrpcService {
+ public:
+  Drivers(frontend::etcd::EtcdFrontend& frontend, net::Reactor& reactor) : frontend_(frontend), reactor_(reactor) {}
+
+  Status Start(const ServeConfig& config, env::AsioExecutor& executor);
+  void End();  // the process; the port stays open for its last words
+
+  std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override {
+    return frontend_.OpenAsServer(path, call);
+  }
+
+ private:
+  frontend::etcd::EtcdFrontend& frontend_;
+  net::Reactor& reactor_;
+  std::unique_ptr<net::Listener> port_;
+  std::unique_ptr<DriversProcess> process_;
+};
+
+}  // namespace quorate::server

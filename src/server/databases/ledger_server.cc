@@ -1,0 +1,125 @@
+#include "server/databases/ledger_server.h"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <csignal>
+#include <string_view>
+#include <utility>
+
+#include "base/log.h"
+#include "env/posix/asio_executor.h"
+#include "env/posix/os_random.h"
+#include "etcd/rpc.pb.h"
+#include "frontend/etcd/calls/local_call.h"
+#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/transactions/transactions_service.h"
+#include "net/listener.h"
+#include "net/reactor.h"
+#include "server/config/secrets.h"
+#include "server/databases/drivers_process.h"
+#include "server/databases/recovery_report.h"
+#include "server/metrics/exposition.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::uint64_t kLookNs = 5'000'000'000;  // at the report
+constexpr std::uint64_t kLastWordsNs = 500'000'000;
+constexpr std::string_view kService = "quorate.v1.Transactions";
+
+// The calls of one service, and nothing else of a member's port.
+class LedgerPort final : public net::GrpcService, public net::HttpService {
+ public:
+  LedgerPort(env::Executor& executor, env::Random& random, RemoteStore& store, RecoveryReport& report)
+      : service_(executor, random,
+                 [&store](std::string_view path, net::ServerCall& call) { return store.Open(path, call); }),
+        gateway_(executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); }),
+        report_(report) {}
+
+  std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override {
+    return service_.Open(path, call);
+  }
+  bool HasService(std::string_view service) const override { return service == kService; }
+  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override {
+    return frontend::etcd::Gateway::IsPath(request.target) ? gateway_.OpenHttp(request, exchange) : nullptr;
+  }
+  void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
+    if (request.target != "/metrics") return done({.status = 404, .body = "404 page not found\n"});
+    Exposition out;
+    report_.AddMetrics(&out);
+    done({.content_type = "text/plain; version=0.0.4; charset=utf-8", .body = out.Take()});
+  }
+
+ private:
+  frontend::etcd::TransactionsService service_;
+  frontend::etcd::Gateway gateway_;
+  RecoveryReport& report_;
+};
+
+// A call that nobody from outside has made.
+class OwnCall final : public net::ServerCall {
+ public:
+  void Send(std::string) override {}
+  void Finish(const Status&) override {}
+  std::size_t queued_bytes() const override { return 0; }
+  bool HasRoom(net::AnswerSize) const override { return true; }
+  void WhenRoom(net::AnswerSize, std::function<void()> start) override { start(); }
+  void Reserve(std::size_t) override {}
+  std::optional<std::string> metadata(std::string_view) const override { return std::nullopt; }
+  std::uint64_t deadline_ns() const override { return 0; }
+  std::string peer() const override { return "this process"; }
+};
+
+}  // namespace
+
+Status RunLedgerServer(const LedgerServerOptions& options) {
+  Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", options.tls);
+  if (!tls.ok()) return tls.status();
+  env::AsioExecutor executor;
+  env::OsRandom random;
+  net::Reactor reactor(executor.context(), net::Reactor::SystemCalls::kShared);
+  RemoteStore store(reactor, executor, options.store);
+  const frontend::etcd::OpenCall open = [&store](std::string_view path, net::ServerCall& call) {
+    return store.Open(path, call);
+  };
+  const OwnCall nobody;
+  const auto caller = std::make_shared<const frontend::etcd::Caller>(nobody);
+  std::unique_ptr<frontend::etcd::LocalCall> reading;
+  RecoveryReport report([&](std::function<void(std::string_view)> done) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(std::string(txn::kReportKey));
+    reading = std::make_unique<frontend::etcd::LocalCall>(
+        executor, open, caller, "/etcdserverpb.KV/Range",
+        frontend::etcd::LocalCall::Events{[done = std::move(done)](const std::string& message) {
+                                            etcdserverpb::RangeResponse answer;
+                                            if (!answer.ParseFromString(message)) return;
+                                            done(answer.kvs().empty() ? std::string() : answer.kvs(0).value());
+                                          },
+                                          [](const Status&) {}});
+    reading->Ask(request);
+  });
+  LedgerPort port(executor, random, store, report);
+  net::Listener listener(reactor, net::ServerLimits(), &port, &port);
+  const Result<std::uint16_t> bound = listener.Listen(options.listen.host, options.listen.port, *tls);
+  if (!bound.ok()) return {bound.status().code(), "--listen: " + bound.status().message()};
+  LogInfo("transactions on " + options.listen.ToString());
+  DriversProcess drivers(executor, options.recover);
+  std::function<void()> look = [&] {
+    report.Look();
+    executor.After(kLookNs, look);
+  };
+  look();
+  boost::asio::signal_set signals(executor.context(), SIGTERM, SIGINT);
+  signals.async_wait([&](const boost::system::error_code& error, int) {
+    if (error) return;
+    drivers.End();
+    executor.After(kLastWordsNs, [&] { executor.Stop(); });
+  });
+  executor.Run();
+  LogInfo("stopping");
+  listener.Close();
+  reading.reset();
+  return Status::Ok();
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,37 @@
+// RecoveryReport: what recovery says of transactions over databases in the store (txn/report.h).
+//
+// Made by Node, for metrics and the status page, and by LedgerServer. Thread rule: the reactor's thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "coord/machine.h"
+#include "server/metrics/exposition.h"
+#include "txn/report.h"
+
+namespace quorate::server {
+
+class RecoveryReport {
+ public:
+  // Reads the report's key: `done` gets its value, empty if there is none, now or later or, where it fails, never.
+  using Read = std::function<void(std::function<void(std::string_view value)> done)>;
+  explicit RecoveryReport(Read read) : read_(std::move(read)) {}
+  // As the state of this member has it.
+  static Read From(coord::Machine& machine);
+
+  // Reads it; what cannot be read at once is there next time.
+  const txn::Report& Look();
+  // Of the oldest branch that is prepared and has not ended; 0: there is none.
+  double OldestSeconds();
+  void AddMetrics(Exposition* out);
+
+ private:
+  const Read read_;
+  txn::Report last_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,139 @@
+#include "server/databases/remote_store.h"
+
+#include <optional>
+#include <utility>
+
+namespace quorate::server {
+namespace {
+
+constexpr std::uint64_t kTimeoutNs = 7'000'000'000;  // etcd answers within that, or not at all
+constexpr std::uint64_t kPauseNs = 100'000'000;      // between two connections that failed
+constexpr std::size_t kRounds = 3;                   // through all members, before a request is given up
+
+}  // namespace
+
+class RemoteStore::Request final : public net::ClientCallHandler, public std::enable_shared_from_this<Request> {
+ public:
+  Request(RemoteStore& store, std::string path, std::string message, const net::ServerCall& call)
+      : store_(store), path_(std::move(path)), message_(std::move(message)) {
+    for (const char* name : {"token", "authorization"}) {
+      if (std::optional<std::string> value = call.metadata(name)) metadata_.emplace_back(name, *std::move(value));
+    }
+  }
+
+  // False: the channel is not ready.
+  bool Start(net::GrpcChannel* channel) {
+    under_way_ = channel->Unary(path_, message_, this, kTimeoutNs, &metadata_);
+    if (under_way_ != nullptr) self_ = shared_from_this();
+    return under_way_ != nullptr;
+  }
+  // True: give it up.
+  bool FailedToConnect() { return ++failures_ >= kRounds * store_.addresses_.size(); }
+  void Answer(const Status& status) {
+    net::ServerCall* const call = std::exchange(call_, nullptr);
+    if (call == nullptr) return;
+    if (status.ok()) call->Send(std::move(answer_));
+    call->Finish(status);
+  }
+  void Attach(net::ServerCall* call) { call_ = call; }
+  void Abandon() {
+    call_ = nullptr;
+    if (under_way_ != nullptr) under_way_->Cancel();
+  }
+  bool abandoned() const { return call_ == nullptr; }
+
+  void OnMessage(std::string_view message) override { answer_ = message; }
+  void OnDone(const net::CallEnd& end) override {
+    under_way_ = nullptr;
+    const std::shared_ptr<Request> self = std::exchange(self_, nullptr);
+    const bool again = end.status.code() == StatusCode::kUnavailable && !end.may_have_run && !abandoned();
+    if (again && !FailedToConnect()) return store_.Send(self);
+    Answer(end.status);
+  }
+
+ private:
+  RemoteStore& store_;
+  const std::string path_;
+  const std::string message_;
+  net::CallMetadata metadata_;
+  std::string answer_;
+  net::ServerCall* call_ = nullptr;
+  net::ClientCall* under_way_ = nullptr;
+  std::size_t failures_ = 0;
+  std::shared_ptr<Request> self_;  // while the channel may call
+};
+
+class RemoteStore::Call final : public net::CallHandler {
+ public:
+  Call(RemoteStore& store, std::string_view path, net::ServerCall& call) : store_(store), path_(path), call_(call) {}
+
+  void OnMessage(std::string_view message) override {
+    if (request_ != nullptr) return;
+    request_ = std::make_shared<Request>(store_, path_, std::string(message), call_);
+    request_->Attach(&call_);
+    store_.Send(request_);
+  }
+  void OnHalfClose() override {
+    if (request_ == nullptr) call_.Finish(Status::Internal("a call without a request"));
+  }
+  void OnDone() override {
+    if (request_ != nullptr) request_->Abandon();
+  }
+
+ private:
+  RemoteStore& store_;
+  const std::string path_;
+  net::ServerCall& call_;
+  std::shared_ptr<Request> request_;
+};
+
+RemoteStore::RemoteStore(net::Reactor& reactor, env::Executor& executor, std::vector<StoreAddress> addresses)
+    : executor_(executor), addresses_(std::move(addresses)) {
+  channel_ = std::make_unique<net::GrpcChannel>(
+      reactor, net::ChannelOptions(), [this](net::ChannelState state, const Status& why) { OnState(state, why); });
+}
+
+RemoteStore::~RemoteStore() = default;
+
+std::unique_ptr<net::CallHandler> RemoteStore::Open(std::string_view path, net::ServerCall& call) {
+  return std::make_unique<Call>(*this, path, call);
+}
+
+void RemoteStore::Send(std::shared_ptr<Request> request) {
+  if (waiting_.empty() && request->Start(channel_.get())) return;
+  waiting_.push_back(std::move(request));
+  if (may_connect_) Connect();
+}
+
+void RemoteStore::Connect() {
+  const StoreAddress& address = addresses_[at_];
+  may_connect_ = false;
+  channel_->Connect(address.host, address.port, address.tls);
+}
+
+void RemoteStore::OnState(net::ChannelState state, const Status& why) {
+  if (state == net::ChannelState::kReady) {
+    while (!waiting_.empty() && (waiting_.front()->abandoned() || waiting_.front()->Start(channel_.get()))) {
+      waiting_.pop_front();
+    }
+  }
+  if (state != net::ChannelState::kClosed) return;
+  may_connect_ = true;
+  at_ = (at_ + 1) % addresses_.size();
+  std::deque<std::shared_ptr<Request>> left;
+  for (std::shared_ptr<Request>& request : std::exchange(waiting_, {})) {
+    if (request->abandoned()) continue;
+    if (request->FailedToConnect()) {
+      request->Answer(Status::Unavailable("the store does not answer: " + why.message()));
+    } else {
+      left.push_back(std::move(request));
+    }
+  }
+  waiting_ = std::move(left);
+  if (waiting_.empty()) return;
+  executor_.After(kPauseNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
+    if (!alive.expired() && !waiting_.empty() && may_connect_) Connect();
+  });
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,143 @@
+// A store that is somewhere else: what it answers comes back as it is, and no request is executed twice.
+#include "server/databases/remote_store.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "env/posix/asio_executor.h"
+#include "net/test_server.h"
+
+namespace quorate::server {
+namespace {
+
+using testing::ElementsAre;
+using testing::IsEmpty;
+
+constexpr std::uint64_t kMinute = 60'000'000'000;
+
+// A member of the store: answers with the message, or fails with it, or keeps the call.
+class StoreMember final : public net::GrpcService {
+ public:
+  std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override {
+    tokens.push_back(call.metadata("token").value_or(""));
+    return std::make_unique<Call>(*this, std::string(path.substr(path.rfind('/') + 1)), call);
+  }
+  std::vector<std::string> tokens, heard;
+  net::ServerCall* kept = nullptr;
+
+ private:
+  class Call final : public net::CallHandler {
+   public:
+    Call(StoreMember& member, std::string method, net::ServerCall& call)
+        : member_(member), method_(std::move(method)), call_(call) {}
+    void OnMessage(std::string_view message) override {
+      member_.heard.emplace_back(message);
+      if (method_ == "Keep") member_.kept = &call_;
+      if (method_ == "Fail") return call_.Finish({StatusCode::kAborted, std::string(message)});
+      if (method_ != "Echo") return;
+      call_.Send(std::string(message));
+      call_.Finish(Status::Ok());
+    }
+    void OnHalfClose() override {}
+    void OnDone() override {
+      if (member_.kept == &call_) member_.kept = nullptr;
+    }
+
+   private:
+    StoreMember& member_;
+    const std::string method_;
+    net::ServerCall& call_;
+  };
+};
+
+// Who asks here, with a token.
+struct Asker final : net::ServerCall {
+  Asker(RemoteStore& store, const std::string& method, std::string_view message)
+      : handler(store.Open("/etcdserverpb.KV/" + method, *this)) {
+    handler->OnMessage(message);
+    handler->OnHalfClose();
+  }
+  void Leave() {
+    handler->OnDone();
+    left = true;
+  }
+  void Send(std::string message) override {
+    EXPECT_FALSE(left);
+    messages.push_back(std::move(message));
+  }
+  void Finish(const Status& status) override {
+    EXPECT_FALSE(left);
+    end = status;
+  }
+  std::size_t queued_bytes() const override { return 0; }
+  bool HasRoom(net::AnswerSize) const override { return true; }
+  void WhenRoom(net::AnswerSize, std::function<void()> start) override { start(); }
+  void Reserve(std::size_t) override {}
+  std::optional<std::string> metadata(std::string_view name) const override {
+    return name == "token" ? std::optional<std::string>("secret") : std::nullopt;
+  }
+  std::uint64_t deadline_ns() const override { return 0; }
+  std::string peer() const override { return {}; }
+
+  bool left = false;
+  std::vector<std::string> messages;
+  std::optional<Status> end;
+  std::unique_ptr<net::CallHandler> handler;
+};
+
+struct RemoteStoreTest : testing::Test {
+  bool Until(const std::function<bool()>& condition) { return loop.RunUntil(condition, kMinute); }
+  std::vector<std::string> HeardBy(int member) {
+    return servers[member].Run([&] { return members[member].heard; });
+  }
+
+  StoreMember members[2];
+  net::TestServer servers[2] = {net::TestServer(&members[0]), net::TestServer(&members[1])};
+  env::AsioExecutor loop;
+  net::Reactor reactor{loop.context()};
+  RemoteStore store{reactor, loop, {{"127.0.0.1", servers[0].port(), {}}, {"127.0.0.1", servers[1].port(), {}}}};
+};
+
+TEST_F(RemoteStoreTest, AnswersAndErrorsComeBackAsTheyAre) {
+  Asker good(store, "Echo", "hello"), bad(store, "Fail", "no");
+  ASSERT_TRUE(Until([&] { return good.end && bad.end; }));
+  EXPECT_TRUE(good.end->ok());
+  EXPECT_THAT(good.messages, ElementsAre("hello"));
+  EXPECT_EQ(*bad.end, Status(StatusCode::kAborted, "no"));
+  EXPECT_THAT(bad.messages, IsEmpty());
+  EXPECT_THAT(servers[0].Run([&] { return members[0].tokens; }), ElementsAre("secret", "secret"));
+}
+
+TEST_F(RemoteStoreTest, AMemberThatIsGoneIsPassedOverUnlessItMayHaveSeenTheRequest) {
+  Asker write(store, "Keep", "write");
+  ASSERT_TRUE(Until([&] { return !HeardBy(0).empty(); }));
+  servers[0].Run([&] { servers[0].listener().Close(); });
+  ASSERT_TRUE(Until([&] { return write.end.has_value(); }));
+  EXPECT_EQ(write.end->code(), StatusCode::kUnavailable);
+  Asker next(store, "Echo", "next");
+  ASSERT_TRUE(Until([&] { return next.end.has_value(); }));
+  EXPECT_TRUE(next.end->ok()) << next.end->message();
+  EXPECT_THAT(HeardBy(1), ElementsAre("next"));
+}
+
+TEST_F(RemoteStoreTest, WhoHasLeftIsNotAnswered) {
+  Asker gone(store, "Keep", "first");
+  ASSERT_TRUE(Until([&] { return !HeardBy(0).empty(); }));
+  gone.Leave();
+  servers[0].Run([&] {
+    if (members[0].kept == nullptr) return;  // it knows already
+    members[0].kept->Send("late");
+    members[0].kept->Finish(Status::Ok());
+  });
+  Asker next(store, "Echo", "next");
+  ASSERT_TRUE(Until([&] { return next.end.has_value(); }));
+  EXPECT_THAT(gone.messages, IsEmpty());
+}
+
+}  // namespace
+}  // namespace quorate::server

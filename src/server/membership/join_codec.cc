@@ -1,0 +1,81 @@
+// What a newcomer and the member it asks say to each other, as bytes.
+#include <utility>
+
+#include "base/codec.h"
+#include "server/membership/join.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::uint8_t kVersion = 1;
+
+void PutAddress(const HostPort& address, Writer* w) {
+  w->PutBytes(address.host);
+  w->PutVarint(address.port);
+}
+HostPort GetAddress(Reader* r) {
+  HostPort address;
+  address.host = r->GetBytes();
+  address.port = static_cast<std::uint16_t>(r->GetVarint());
+  return address;
+}
+
+}  // namespace
+
+std::string EncodeJoinRequest(const JoinRequest& request) {
+  Writer w;
+  w.Put8(kVersion);
+  w.PutBytes(request.name);
+  PutAddress(request.peer, &w);
+  w.PutBytes(request.protocol);
+  w.PutVarint(request.feature_level);
+  return std::move(w).Take();
+}
+
+std::optional<JoinRequest> DecodeJoinRequest(std::string_view input) {
+  Reader r(input);
+  if (r.Get8() != kVersion) return std::nullopt;
+  JoinRequest request;
+  request.name = r.GetBytes();
+  request.peer = GetAddress(&r);
+  request.protocol = r.GetBytes();
+  request.feature_level = static_cast<std::uint32_t>(r.GetVarint());
+  return r.Done() ? std::optional(std::move(request)) : std::nullopt;
+}
+
+std::string EncodeJoinAnswer(const JoinAnswer& answer) {
+  Writer w;
+  w.Put8(kVersion);
+  w.PutBytes(answer.refusal);
+  w.PutBool(answer.unknown);
+  w.Put64(answer.cluster.value);
+  w.PutBytes(answer.token);
+  w.PutId(answer.self);
+  w.PutVarint(answer.members.size());
+  for (const Member& member : answer.members) {
+    w.PutId(member.id);
+    w.PutBytes(member.name);
+    PutAddress(member.peer, &w);
+  }
+  return std::move(w).Take();
+}
+
+std::optional<JoinAnswer> DecodeJoinAnswer(std::string_view input) {
+  Reader r(input);
+  if (r.Get8() != kVersion) return std::nullopt;
+  JoinAnswer answer;
+  answer.refusal = r.GetBytes();
+  answer.unknown = r.GetBool();
+  answer.cluster = ClusterId(r.Get64());
+  answer.token = r.GetBytes();
+  answer.self = r.GetId<ReplicaId>();
+  answer.members.resize(r.GetCount(4));
+  for (Member& member : answer.members) {
+    member.id = r.GetId<ReplicaId>();
+    member.name = r.GetBytes();
+    member.peer = GetAddress(&r);
+  }
+  return r.Done() ? std::optional(std::move(answer)) : std::nullopt;
+}
+
+}  // namespace quorate::server

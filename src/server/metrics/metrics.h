@@ -1,0 +1,40 @@
+// Metrics: the numbers of one node in Prometheus's text format, read from the parts at each scrape (nothing is counted
+// twice).
+//
+// Rendered for Node, whose ports all serve it. Thread rule: the reactor's thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "base/ids.h"
+#include "coord/machine.h"
+#include "env/posix/tcp_transport.h"
+#include "frontend/etcd/etcd_frontend.h"
+#include "net/listener.h"
+#include "replica/group.h"
+#include "server/databases/recovery_report.h"
+#include "server/metrics/peer_times.h"
+#include "wal/log.h"
+
+namespace quorate::server {
+
+struct MetricsSources {
+  ReplicaId self;
+  const replica::Group& group;
+  const env::TcpTransport& transport;
+  const wal::Log& log;
+  coord::Machine& machine;
+  std::int64_t quota_bytes = 0;            // 0: none
+  std::function<std::uint64_t()> leaders;  // that this member has seen come
+  const PeerTimes& peer_times;
+  const frontend::etcd::EtcdFrontend& frontend;
+  RecoveryReport& recovery;
+  const net::Listener* etcd = nullptr;  // null: no such port
+};
+
+std::string RenderMetrics(const MetricsSources& sources);
+std::uint64_t ResidentBytes();  // of this process
+
+}  // namespace quorate::server

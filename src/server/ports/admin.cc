@@ -1,0 +1,42 @@
+#include "server/ports/admin.h"
+
+#include <utility>
+
+#include "net/reactor.h"
+#include "server/status/page.h"
+
+namespace quorate::server {
+
+Admin::Admin(MetricsSources sources, StatusSources status, const std::unique_ptr<net::Listener>& etcd,
+             net::HttpService& client_port)
+    : sources_(sources), status_(std::move(status)), etcd_(etcd), client_port_(client_port) {}
+
+bool Admin::IsOwn(std::string_view target) {
+  return target == "/" || target == "/metrics" || target == "/status.json";
+}
+
+void Admin::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+  if (!IsOwn(request.target)) return client_port_.Handle(request, std::move(done));
+  net::HttpResponse response;
+  if (request.method != "GET") {
+    response.status = 405;
+    response.body = "use GET\n";
+  } else if (request.target == "/metrics") {
+    sources_.etcd = etcd_.get();
+    response.content_type = "text/plain; version=0.0.4; charset=utf-8";
+    response.body = RenderMetrics(sources_);
+  } else if (request.target == "/status.json") {
+    response.content_type = "application/json";
+    response.body = StatusJson(status_, etcd_.get(), net::Reactor::NowNs());
+  } else {
+    response.content_type = "text/html; charset=utf-8";
+    response.body = kStatusPage;
+  }
+  done(std::move(response));
+}
+
+std::unique_ptr<net::HttpHandler> Admin::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
+  return IsOwn(request.target) ? nullptr : client_port_.OpenHttp(request, exchange);
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,35 @@
+// Admin: the admin port. The status page and what it asks for, /metrics, and what the client port answers over HTTP
+// again, for a probe that must not reach the clients' port.
+//
+// Made by Node. Thread rule: the reactor's thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string_view>
+
+#include "net/grpc_server.h"
+#include "server/metrics/metrics.h"
+#include "server/status/status_json.h"
+
+namespace quorate::server {
+
+class Admin final : public net::HttpService {
+ public:
+  // `etcd` is looked at when a request comes: the listener is made later.
+  Admin(MetricsSources sources, StatusSources status, const std::unique_ptr<net::Listener>& etcd,
+        net::HttpService& client_port);
+
+  void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
+  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+
+ private:
+  static bool IsOwn(std::string_view target);  // the rest is the client port's
+
+  MetricsSources sources_;
+  const StatusSources status_;
+  const std::unique_ptr<net::Listener>& etcd_;
+  net::HttpService& client_port_;
+};
+
+}  // namespace quorate::server

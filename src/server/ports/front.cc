@@ -1,0 +1,37 @@
+#include "server/ports/front.h"
+
+#include <utility>
+
+namespace quorate::server {
+
+void Front::Become(net::GrpcService* grpc, net::HttpService& http) {
+  grpc_ = grpc;
+  http_ = &http;
+}
+
+std::unique_ptr<net::CallHandler> Front::Open(std::string_view path, net::ServerCall& call) {
+  return grpc_->Open(path, call);
+}
+
+bool Front::HasService(std::string_view service) const {
+  return grpc_ != nullptr && grpc_->HasService(service);
+}
+
+void Front::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+  if (http_ != nullptr) return http_->Handle(request, std::move(done));
+  net::HttpResponse response;
+  response.status = 503;
+  response.content_type = "application/json";
+  response.body = R"({"health":"false","reason":")" + what_ + "\"}\n";
+  done(std::move(response));
+}
+
+std::unique_ptr<net::HttpHandler> Front::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
+  return http_ == nullptr ? nullptr : http_->OpenHttp(request, exchange);
+}
+
+std::optional<net::HttpHeaders> Front::AcceptWebSocket(const net::HttpRequest& request) {
+  return http_ == nullptr ? std::nullopt : http_->AcceptWebSocket(request);
+}
+
+}  // namespace quorate::server
