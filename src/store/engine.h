@@ -42,7 +42,7 @@ enum class Table : std::uint8_t {
   kConsul = 4,       // reserved
   kSession = 5,      // id of a lease or session -> kind, ttl, deadline
   kSessionKey = 6,   // that id, key of etcd's model -> nothing
-  kLock = 7,         // reserved
+  kLock = 7,         // tickets, guards, incidents: coord/lock/rows.h
   kIntent = 8,       // reserved
   kDedup = 9,        // reserved
   kMembership = 10,  // replica id -> name, URLs; a removed member's stays

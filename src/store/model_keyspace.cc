@@ -6,18 +6,11 @@
 
 #include "base/bug.h"
 #include "base/check.h"
-#include "base/codec.h"
 
 namespace quorate::store {
 namespace {
 
 constexpr std::uint64_t kAnsweredBytes = 80;  // a key in an answer, besides its texts
-
-std::string EncodeRevision(Revision revision) {
-  Writer w;
-  w.PutOrdered64(static_cast<std::uint64_t>(revision));
-  return std::move(w).Take();
-}
 
 std::string CompactRevisionKey(Model model) {
   std::string key(kCompactRevisionKey);
@@ -28,13 +21,7 @@ std::string CompactRevisionKey(Model model) {
 }  // namespace
 
 Status ModelKeyspace::Load(const EngineView& view) {
-  const Result<std::optional<Bytes>> compacted = view.Get(Table::kMeta, CompactRevisionKey(parts_.model));
-  if (!compacted.ok()) return compacted.status();
-  if (!compacted->has_value()) return {};
-  Reader r((*compacted)->view());
-  parts_.compact_revision = static_cast<Revision>(r.GetOrdered64());
-  if (r.Done()) return {};
-  return Status::DataLoss("the compact revision has " + std::to_string((*compacted)->size()) + " bytes");
+  return LoadRevision(view, CompactRevisionKey(parts_.model), &parts_.compact_revision);
 }
 
 // The newest revision a read can name is an open transaction's own, once it wrote.
@@ -169,13 +156,7 @@ void ModelKeyspace::Compact(Revision at) {
   CHECK(parts_.compact_revision < at && at <= revision())
       << "compaction at " << at << " of " << revision() << ", last was at " << parts_.compact_revision;
   WriteBuffer& buffer = timeline().buffer;
-  std::string key = CompactRevisionKey(parts_.model);
-  if (parts_.compact_revision == 0) {
-    buffer.Insert(Table::kMeta, std::move(key), Bytes(EncodeRevision(at)));
-  } else {
-    buffer.Replace(Table::kMeta, std::move(key), EncodeRevision(parts_.compact_revision), Bytes(EncodeRevision(at)));
-  }
-  parts_.compact_revision = at;
+  SaveRevision(buffer, CompactRevisionKey(parts_.model), at, &parts_.compact_revision);
   // Not from within an Apply: what compaction removes belongs to no entry.
   buffer.engine().executor().Post([this, alive = std::weak_ptr<const bool>(timeline().alive)] {
     if (!alive.expired()) compactor_.Wake();

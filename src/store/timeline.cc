@@ -7,6 +7,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/codec.h"
 #include "store/model_keyspace.h"
 #include "store/timeline_parts.h"
 
@@ -57,6 +58,7 @@ class Records final : public Timeline {
   void Begin() override;
   bool wrote() const override { return !parts_.transaction.events.empty(); }
   std::vector<Event> Commit() override;
+  Revision TakeRevision() override;
 
   Revision History(Model model, Revision from, Revision to, std::size_t max_events,
                    const std::function<void(const Event&)>& visit) const override;
@@ -72,6 +74,7 @@ class Records final : public Timeline {
   mutable TimelineParts parts_;  // reading marks what is hot
   const std::function<void(std::uint64_t, std::uint64_t)> progress_;
   ByModel<std::unique_ptr<ModelKeyspace>> keyspaces_;
+  Revision taken_ = 0;
 };
 
 Status Records::LoadRecord(std::string_view table_key, std::string_view encoded) {
@@ -88,6 +91,7 @@ Status Records::LoadRecord(std::string_view table_key, std::string_view encoded)
 Status Records::LoadAll() {
   const std::shared_ptr<const EngineView> view = parts_.buffer.engine().Pin();
   for (const auto& keyspace : keyspaces_) RETURN_IF_ERROR(keyspace->Load(*view));
+  RETURN_IF_ERROR(LoadRevision(*view, kTakenRevisionKey, &taken_));
   const std::uint64_t expected = parts_.buffer.local().records;
   std::uint64_t records = 0;
   Status read;
@@ -105,6 +109,7 @@ Status Records::LoadAll() {
   }
   if (progress_) progress_(records, expected);
   for (const auto& keyspace : keyspaces_) parts_.revision = std::max(parts_.revision, keyspace->compact_revision());
+  parts_.revision = std::max(parts_.revision, taken_);
   parts_.buffer.set_oldest_revision(records == 0 && parts_.revision == 1 ? 0 : parts_.revision + 1);
   return {};
 }
@@ -167,6 +172,12 @@ std::vector<Event> Records::Commit() {
   if (transaction.superseded.capacity() > kSupersededKept) transaction.superseded.shrink_to_fit();
   if (wrote() || QUORATE_BUG(mvcc_revision_bumped_by_empty_transaction)) ++parts_.revision;
   return std::exchange(transaction.events, {});
+}
+
+Revision Records::TakeRevision() {
+  CHECK(!parts_.transaction.open);
+  SaveRevision(parts_.buffer, std::string(kTakenRevisionKey), ++parts_.revision, &taken_);
+  return taken_;
 }
 
 Revision Records::History(Model model, Revision from, Revision to, std::size_t max_events,
@@ -264,6 +275,29 @@ void Records::LoadHistory(Model model, Revision from, Revision to, std::size_t m
 
 Event EventOf(Record record) {
   return {record.tombstone ? Event::Type::kDelete : Event::Type::kPut, std::move(record.kv), record.model};
+}
+
+Status LoadRevision(const EngineView& view, std::string_view key, Revision* kept) {
+  const Result<std::optional<Bytes>> row = view.Get(Table::kMeta, key);
+  if (!row.ok() || !row->has_value()) return row.status();
+  Reader r((*row)->view());
+  *kept = static_cast<Revision>(r.GetOrdered64());
+  if (r.Done()) return {};
+  return Status::DataLoss("the row " + std::string(key) + " has " + std::to_string((*row)->size()) + " bytes");
+}
+
+void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revision* kept) {
+  const auto encode = [](Revision number) {
+    Writer w;
+    w.PutOrdered64(static_cast<std::uint64_t>(number));
+    return std::move(w).Take();
+  };
+  if (*kept == 0) {
+    buffer.Insert(Table::kMeta, std::move(key), Bytes(encode(revision)));
+  } else {
+    buffer.Replace(Table::kMeta, std::move(key), encode(*kept), Bytes(encode(revision)));
+  }
+  *kept = revision;
 }
 
 std::optional<Bytes> TimelineParts::RecordOf(const KeyHistory& history, const Point& point, ReadSet* reads) {

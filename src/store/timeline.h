@@ -5,10 +5,10 @@
 // records then lie beyond all older ones, whoever writes them (docs/design/003-storage.md).
 //
 // Invariants:
-//  1. revision() is 1 when empty and rises by one per committed transaction that made a record, of any model; never
-//  otherwise, never falls.
-//  2. It is that of the last record, or of the last compaction if that is higher. So it is found again at a start: no
-//  compaction removes the last record, as that is its key's newest and no compaction is above revision().
+//  1. revision() is 1 when empty and rises by one per committed transaction that made a record, of any model, and by
+//  TakeRevision; never otherwise, never falls.
+//  2. It is the highest of: that of the last record, of the last compaction, and the one taken last. So it is found
+//  again at a start: no compaction removes the last record unless it is above that record itself.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +27,8 @@ namespace quorate::store {
 
 // In kMeta: eight bytes, big-endian. That of a model that is not etcd's has the model's number behind it, one byte.
 inline constexpr std::string_view kCompactRevisionKey = "compact_revision";
+// In kMeta, in the same form: what TakeRevision gave last.
+inline constexpr std::string_view kTakenRevisionKey = "taken_revision";
 
 struct HistoryChunk {
   Revision from = 0;
@@ -76,6 +78,9 @@ class Timeline {
   virtual bool wrote() const = 0;  // whether the open transaction made a record
   // Returns its events in sub-revision order (empty: no revision was taken). The records are in the buffer then.
   virtual std::vector<Event> Commit() = 0;
+  // The next revision, without a record: a number that is ordered with all writes and leaves nothing to compact. Inside
+  // an Apply, outside a transaction.
+  virtual Revision TakeRevision() = 0;
 
   // Events of `model` in revisions [from, to], ascending, whole revisions; stops after the first one at which at least
   // max_events were looked at, of whatever model. Returns the last revision covered (from - 1 if from > to). REQUIRES

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -18,6 +19,10 @@
 namespace quorate::store {
 
 Event EventOf(Record record);
+
+// A revision in a row of kMeta, and its copy in memory, which is 0 while there is no row.
+Status LoadRevision(const EngineView& view, std::string_view key, Revision* kept);
+void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revision* kept);
 
 // The open transaction, if there is one: what it wrote to all keyspaces.
 struct OpenTransaction {
