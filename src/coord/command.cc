@@ -41,8 +41,9 @@ enum class Field : std::uint8_t {
   kAuthRevision = 11,
   kFences = 13,
   kTraceId = 14,
+  kForce = 15,
 };
-constexpr auto kFieldMax = static_cast<std::uint64_t>(Field::kTraceId);
+constexpr auto kFieldMax = static_cast<std::uint64_t>(Field::kForce);
 
 // One function for each kind, in the order of CommandBody.
 template <class... Each>
@@ -121,6 +122,12 @@ class Encoder {
       PutField(Field::kFences, fences.str());
     }
     if (envelope.trace_id != 0) PutField(Field::kTraceId, envelope.trace_id);
+    if (envelope.force) {
+      Writer force;
+      force.PutBytes(envelope.force->who);
+      force.PutBytes(envelope.force->why);
+      PutField(Field::kForce, force.str());
+    }
     for (const NewerField& field : envelope.newer_fields) {
       out_.PutVarint(field.id);
       out_.PutBytes(field.bytes);
@@ -249,6 +256,9 @@ class Decoder {
         break;
       case Field::kTraceId:
         envelope->trace_id = in.GetVarint();
+        break;
+      case Field::kForce:
+        envelope->force = Force{std::string(in.GetBytes()), std::string(in.GetBytes())};
         break;
       default:
         in.Fail();  // a number that nothing has ever had

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -21,12 +22,18 @@
 
 namespace quorate::coord {
 
-// A fencing token that the command brings along; enforced by admission when locks exist. (space, lock, grant revision)
+// A fencing token that the command brings along (coord/lock/fencing.h). It is of one lock, which need not be named.
 struct Fence {
   std::uint64_t space = 0;
   std::string lock;
   Revision granted = 0;
   friend bool operator==(const Fence&, const Fence&) = default;
+};
+
+// An operator writes below guards without their tokens.
+struct Force {
+  std::string who, why;
+  friend bool operator==(const Force&, const Force&) = default;
 };
 
 // What a newer build wrote into the envelope, and whoever encodes the command anew must keep.
@@ -50,6 +57,7 @@ struct Envelope {
   std::uint64_t auth_revision = 0;
   std::vector<Fence> fences;
   std::uint64_t trace_id = 0;
+  std::optional<Force> force;  // not encoded below kFieldsLevel
   std::vector<NewerField> newer_fields;
   friend bool operator==(const Envelope&, const Envelope&) = default;
 };

@@ -155,6 +155,11 @@ TEST(CommandFormatTest, GoldenBytesOfVersionThree) {
   plain.leader = {300, ReplicaId(2)};
   EXPECT_EQ(Hex(EncodeCommand({plain, MakePut("key", "value", 5)}, kFieldsLevel)),
             clocks + "000100036b65790576616c75650a");
+  Envelope forced = plain;
+  forced.force = Force{"w", "y"};
+  const Bytes with_force(EncodeCommand({forced, AdvanceTime{}}, kFieldsLevel));
+  EXPECT_EQ(Hex(with_force.view()), clocks + "0f04017701790009");
+  EXPECT_EQ(DecodeCommand(with_force)->envelope, forced);
   Envelope full = FullEnvelope();
   full.leader = plain.leader;
   EXPECT_EQ(Hex(EncodeCommand({full, AdvanceTime{}}, kFieldsLevel)), clocks +
@@ -174,12 +179,12 @@ TEST(CommandFormatTest, ANewerBuildsFieldsAreKeptOrPassedOverAsTheirIdSays) {
   const std::string known = EncodeCommand(command, kFieldsLevel);
   const std::string before_end = known.substr(0, known.size() - 2);
   const auto with = [&](std::string_view fields) { return Text(before_end + Unhex(fields) + Unhex("0009")); };
-  const Result<Command> odd = DecodeCommand(with("0f026869"));
+  const Result<Command> odd = DecodeCommand(with("71026869"));
   ASSERT_TRUE(odd.ok());
-  EXPECT_EQ(EncodeCommand(*odd, kFieldsLevel), with("0f026869").view());
-  const Result<Command> mixed = DecodeCommand(with("100268690f0100"));
+  EXPECT_EQ(EncodeCommand(*odd, kFieldsLevel), with("71026869").view());
+  const Result<Command> mixed = DecodeCommand(with("72026869710100"));
   EXPECT_EQ(mixed.status().code(), StatusCode::kDataLoss) << "ids rise";
-  const Result<Command> even = DecodeCommand(with("10026869ad020100"));
+  const Result<Command> even = DecodeCommand(with("72026869ad020100"));
   ASSERT_TRUE(even.ok());
   EXPECT_EQ(EncodeCommand(*even, kFieldsLevel), with("ad020100").view());
 }
