@@ -60,7 +60,10 @@ Status Admission::CheckGroup(const Envelope& envelope, const Plan&) const {
 }
 
 Status Admission::CheckRights(const Envelope& envelope, const Plan& plan) const {
-  return access_.open() ? Status() : access_.CheckCommand({envelope.principal, envelope.auth_revision}, plan);
+  if (access_.open()) return {};
+  const Identity who{envelope.principal, envelope.auth_revision};
+  if (envelope.force) RETURN_IF_ERROR(access_.CheckAdmin(who));
+  return access_.CheckCommand(who, plan);
 }
 
 // Nobody proposes these at a lower level, but a frontend that is asked at the wrong moment.

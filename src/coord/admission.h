@@ -12,7 +12,8 @@
 //   alarms  do they stop it?
 // Two places are free. A command that was executed before is to get its first answer, whatever level and alarms say by
 // then: that is asked behind `rights`. Whether keys that it touches are held for another is asked last, and leaves the
-// turn where it is: the command comes again.
+// turn where it is: the command comes again. Fences are not judged here: that takes the branches which the compares
+// choose (coord/lock/fencing.h).
 #pragma once
 
 #include <cstddef>

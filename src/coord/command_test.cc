@@ -109,6 +109,15 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   EXPECT_EQ(encode(AssignToken{"u", "d", 300}), plain + "2001750164ac02");
   EXPECT_EQ(encode(RenewTokens{{LogIndex(1), LogIndex(300)}}), plain + "210201ac02");
   EXPECT_EQ(encode(ExpireTokens{}), plain + "22");
+  EXPECT_EQ(encode(AcquireLock{"l", "o", 1, 3, 4, 5, LockMode::kSemaphore, 6, true, 7}),
+            plain + "28016c016f0203040502060107");
+  EXPECT_EQ(encode(RenewLock{{"l", 1, 3, 4}}), plain + "29016c020304");
+  EXPECT_EQ(encode(ReleaseLock{{"l", 1, 3, 4}}), plain + "2a016c020304");
+  EXPECT_EQ(encode(BreakLock{"l", 3, "w", "y"}), plain + "2b016c0301770179");
+  EXPECT_EQ(encode(AddGuard{"l", "p"}), plain + "2c016c0170");
+  EXPECT_EQ(encode(RemoveGuard{"l", "p", "w", "y"}), plain + "2d016c017001770179");
+  EXPECT_EQ(encode(EndWaits{}), plain + "2e");
+  EXPECT_EQ(encode(EndDeadlock{{3, 4}}), plain + "2f020304");
   EXPECT_EQ(encode(FullTxn()),
             plain +
                 "03"  // transaction

@@ -141,6 +141,33 @@ inline CommandBody AuthBody() {
                                             : CommandBody(ExpireTokens{});
   }
 }
+inline CommandBody LockBody() {
+  const std::string lock = *rc::gen::element<std::string>("a", "b");
+  const TicketName name{lock, LeaseNumber(), 0, *rc::gen::inRange<std::uint64_t>(0, 3)};
+  const auto mode = static_cast<LockMode>(*rc::gen::inRange(0, 3));
+  switch (*rc::gen::inRange(0, 12)) {
+    case 0:
+      return RenewLock{name};
+    case 1:
+      return ReleaseLock{name};
+    case 2:
+      return BreakLock{lock, 0, "who", "why"};
+    case 3:
+      return AddGuard{lock, Key()};
+    case 4:
+      return RemoveGuard{lock, Key(), "who", "why"};
+    case 5:
+      return EndWaits{};
+    case 6:
+      return EndDeadlock{{*rc::gen::inRange<TicketId>(0, 12), *rc::gen::inRange<TicketId>(0, 12)}};
+    default:
+      return AcquireLock{lock,         "owner",
+                         name.session, name.call == 0 ? 3'000U : 0U,
+                         name.call,    0,
+                         mode,         mode == LockMode::kSemaphore ? 2U : 0U,
+                         false,        *rc::gen::element<std::uint64_t>(0, 1'000)};
+  }
+}
 inline Envelope Sender() {
   Envelope envelope;
   if (*rc::gen::inRange(0, 2) == 0) {
@@ -153,7 +180,12 @@ inline Envelope Sender() {
   return envelope;
 }
 inline CommandBody Body() {
-  switch (*rc::gen::inRange(0, 21)) {
+  switch (*rc::gen::inRange(0, 25)) {
+    case 21:
+    case 22:
+    case 23:
+    case 24:
+      return LockBody();
     case 16:
     case 17:
     case 18:
@@ -223,6 +255,8 @@ class OutcomePrinter {
     }
   }
   void operator()(const AlarmResponse& response) { out_ << "alarms " << response.alarms.size(); }
+  void operator()(const TicketState& state) { out_ << "ticket " << state.ticket.id << " " << state.ticket.token; }
+  void operator()(const LocksChanged& changed) { out_ << "changed " << changed.count; }
   template <class Other>
   void operator()(const Other&) {
     out_ << "done";

@@ -74,6 +74,13 @@ enum class Reason : std::uint16_t {
   kNotLeader,
   kBadTransferee,
   kTransferTimedOut,
+  // coord/lock/texts.h
+  kLockBusy,
+  kDeadlock,
+  kTicketEnded,
+  kTicketOfAnother,
+  kLockLimit,
+  kFenced,
 };
 inline Reason ReasonOf(const Status& status) {
   return static_cast<Reason>(status.reason());

@@ -16,6 +16,7 @@ namespace quorate::coord {
 struct Execution {
   State& state;
   AppliedWatchHub& watches;
+  LockReader& lock_reader;
   const Envelope& envelope;
   LogIndex index;  // of the entry
 
@@ -23,6 +24,8 @@ struct Execution {
   store::Keyspace& keys() const { return state.timeline->keyspace(store::Model::kEtcd); }
   // Ends the transaction that is open on the timeline, and tells the watches what it wrote.
   void CommitKeys() const;
+  // After tickets have come or gone, outside a transaction: grants what has become free, and tells who waits.
+  void SettleLocks() const;
 };
 
 }  // namespace quorate::coord

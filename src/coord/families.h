@@ -18,10 +18,11 @@
 #include "coord/auth/commands.h"
 #include "coord/cluster/commands.h"
 #include "coord/kv/commands.h"
+#include "coord/lock/commands.h"
 #include "coord/session/commands.h"
 
 namespace quorate::coord {
 
-using AllKinds = decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds());
+using AllKinds = decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds() + LockKinds());
 
 }  // namespace quorate::coord

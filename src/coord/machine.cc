@@ -10,6 +10,7 @@
 #include "coord/execution.h"
 #include "coord/kv/kv_executor.h"
 #include "coord/kv/range.h"
+#include "coord/lock/chores.h"
 #include "coord/plan.h"
 #include "coord/session/expiry.h"
 #include "coord/snapshot.h"
@@ -38,6 +39,7 @@ class GroupMachine final : public Machine {
         engine_(engine),
         state_(std::move(state)),
         watches_(*state_->timeline, options_.watches),
+        locks_(*state_),
         applied_(engine.flushed()) {}
 
   bool Prepare(const consensus::Entry& entry, std::function<void()> ready) override;
@@ -98,11 +100,12 @@ class GroupMachine final : public Machine {
   std::uint64_t size_bytes() const override { return keyspace().size_bytes(); }
   std::uint64_t size_in_use_bytes() const override { return keyspace().size_in_use_bytes(); }
   WatchHub& watches() override { return watches_; }
+  LockReader& locks() override { return locks_; }
   bool backlogged() const override { return backlog_bytes() > state_->buffer->options().backlog_bytes; }
   std::uint64_t backlog_bytes() const override { return state_->buffer->backlog_bytes(); }
   void FlushAll(std::function<void(Status)> done) override;
   MachineStats stats() const override;
-  Accounts accounts() const override { return watches_.accounts(); }
+  Accounts accounts() const override;
   std::vector<Command> Due(std::uint64_t monotonic_ns) override;
 
  private:
@@ -137,7 +140,9 @@ class GroupMachine final : public Machine {
   store::Engine& engine_;
   std::unique_ptr<State> state_;
   AppliedWatchHub watches_;
+  LockReader locks_;
   Expiry expiry_;
+  LockChores lock_chores_;
   Prepared prepared_;
   Status halted_;
   bool overtaken_ = false;            // the engine has another state than state_
@@ -242,7 +247,7 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
   state_->cluster_time.Apply(command.envelope.cluster_time_ns, command.envelope.leader);
   outcome->status = state_->admission.Judge(command.envelope, Plan(command.body));
   if (!outcome->status.ok()) return;
-  const Execution run{*state_, watches_, command.envelope, applied_.Next()};
+  const Execution run{*state_, watches_, locks_, command.envelope, applied_.Next()};
   std::visit(
       [&](const auto& body) {
         auto response = coord::Execute(body, run);
@@ -269,6 +274,7 @@ std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   const std::uint64_t now_ns = state_->cluster_time.Project(monotonic_ns);
   std::vector<Command> due;
   if (!state_->sessions.empty()) due = expiry_.Due(state_->sessions, now_ns, monotonic_ns);
+  lock_chores_.AddDue(state_->locks, now_ns, monotonic_ns, &due);
   if (!tokens.empty() && tokens.first_deadline_ns() <= now_ns) due.push_back({Envelope{}, ExpireTokens{}});
   const std::uint64_t interval_ns = options_.time_interval_ns * (state_->sessions.empty() ? kTokenPatience : 1);
   if (due.empty() && monotonic_ns >= state_->cluster_time.last_stamp_monotonic_ns() + interval_ns) {
@@ -306,7 +312,7 @@ Result<TxnResponse> GroupMachine::ReadTxnWith(const Identity& who, const TxnRequ
   RETURN_IF_ERROR(CheckTxn(request, std::numeric_limits<std::size_t>::max()));
   RETURN_IF_ERROR(state_->admission.JudgeRead(who, request));
   store::ReadBudget budget = Budget();
-  Result<TxnResponse> response = ExecuteReadTxn(keyspace(), request, reads, &budget);
+  Result<TxnResponse> response = ExecuteReadTxn(keyspace(), state_->fencing, request, reads, &budget);
   if (budget.exceeded) return TooLarge(reads);
   return response;
 }
@@ -369,6 +375,12 @@ void GroupMachine::FlushAll(std::function<void(Status)> done) {
   engine_.executor().Post([done = std::move(done)] { done(Status::Unavailable("a snapshot is being installed")); });
 }
 
+Accounts GroupMachine::accounts() const {
+  Accounts all = watches_.accounts();
+  all["who await tickets"] = locks_.listeners();
+  return all;
+}
+
 MachineStats GroupMachine::stats() const {
   return {keyspace().stats(), engine_.stats(), backlog_bytes(), state_->buffer->bytes(), state_->cache_capacity};
 }
@@ -401,6 +413,7 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   CHECK(engine_.flushed() == last) << "the snapshot covers " << last.value << ", installed was "
                                    << engine_.flushed().value;
   watches_.Rebase(*state->timeline);
+  locks_.Rebase(*state);
   changes_before_ += state_->members.changes() + 1;
   state->cluster_time.GoOnAs(state_->cluster_time);
   state_ = std::move(state);

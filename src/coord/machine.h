@@ -8,7 +8,8 @@
 //  1. Deterministic: the same entries give the same tables, hash and outcomes on every member and in every life.
 //  2. Every operation passes Admission (coord/admission.h) first.
 //  3. A command is executed whole or refused whole; a refused one changes no table but time, and its session's turn.
-//  4. A revision is taken exactly when a command makes at least one record.
+//  4. A revision is taken exactly when a command makes at least one record, and one for each ticket and token of a
+//  lock.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +25,7 @@
 #include "coord/auth/access.h"
 #include "coord/checks.h"
 #include "coord/command.h"
+#include "coord/lock/reader.h"
 #include "coord/query.h"
 #include "coord/watch.h"
 #include "replica/state_machine.h"
@@ -42,6 +44,7 @@ struct MachineOptions {
   std::uint64_t memory_bytes = 0;
   std::uint64_t answer_bytes_max = 0;  // values in the answer of one read outside the log; 0 = no bound
   WatchLimits watches;
+  LockLimits locks;
   store::RowLimits rows;
   std::uint64_t balance_entries = 1'024;  // between two looks at how large the index has become
   store::WriteBufferOptions buffer;       // its own bounds are taken out of memory_bytes when that is given
@@ -112,6 +115,7 @@ class Machine : public replica::StateMachine {
   virtual std::uint64_t size_bytes() const = 0;         // of the keyspace, retained history included
   virtual std::uint64_t size_in_use_bytes() const = 0;  // of the live keys
   virtual WatchHub& watches() = 0;
+  virtual LockReader& locks() = 0;  // pumped when the watches are
   // Above the bound of what may wait for the disk, proposals are to be slowed.
   virtual bool backlogged() const = 0;
   virtual std::uint64_t backlog_bytes() const = 0;

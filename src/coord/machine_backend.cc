@@ -209,6 +209,25 @@ Result<AnswerBody> MachineBackend::Look(const Identity& who, const MayReadQuery&
   return AnswerBody();
 }
 
+// ---- locks
+
+void MachineBackend::Run(const Identity& who, TokenQuery&& query, DoneReading&& done) {
+  AtRevision<TokenInfo>(std::move(done))(machine().locks().Check(who, query));
+}
+
+void MachineBackend::Run(const Identity& who, LocksQuery&& query, DoneReading&& done) {
+  AtRevision<LockList>(std::move(done))(machine().locks().List(who, query));
+}
+
+void MachineBackend::Run(const Identity& who, AwaitTicket&& query, DoneReading&& done) {
+  machine().locks().Await(who, std::move(query), AtRevision<TicketState>(std::move(done)));
+}
+
+Result<AnswerBody> MachineBackend::Look(const Identity&, const StopAwaiting& stop) {
+  machine().locks().Stop(stop);
+  return AnswerBody();
+}
+
 // ---- watches
 
 WatchHandle MachineBackend::Watch(const RequestContext& context, WatchRequest request, WatchSink* sink,

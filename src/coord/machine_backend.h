@@ -60,11 +60,15 @@ class MachineBackend : public Backend {
   Result<AnswerBody> Look(const Identity& who, const PasswordQuery& query);
   Result<AnswerBody> Look(const Identity& who, const MayReadQuery& query);
   Result<AnswerBody> Look(const Identity& who, const SizeQuery& query);
+  Result<AnswerBody> Look(const Identity& who, const StopAwaiting& stop);
   std::string RestOf(const RangeQuery& query);  // where a part of it ends; empty: it is all of it
   using DoneReading = std::function<void(Result<Answer>)>;
   void Run(const Identity& who, RangeQuery&& query, DoneReading&& done);
   void Run(const Identity& who, TxnQuery&& query, DoneReading&& done);
   void Run(const Identity& who, HashQuery&& query, DoneReading&& done);
+  void Run(const Identity& who, TokenQuery&& query, DoneReading&& done);
+  void Run(const Identity& who, LocksQuery&& query, DoneReading&& done);
+  void Run(const Identity& who, AwaitTicket&& query, DoneReading&& done);
   template <class Looked>
   void Run(const Identity& who, Looked&& query, DoneReading&& done);
   // `done` with the answer and the revision at which it is given.

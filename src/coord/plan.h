@@ -23,18 +23,22 @@ struct Touch {
   enum class How : std::uint8_t {
     kReads,
     kWrites,       // or deletes; may read them as well
+    kCompares,     // reads them, unless `key` stands for a lock (coord/lock/fencing.h)
+    kGuards,       // has a say in who writes the keys that begin with `key`
     kKeepsKeysOf,  // has a say in when the keys attached to `session` end, and leaves them as they are
     kEndsKeysOf,   // deletes the keys attached to `session`
   };
   How how = How::kReads;
-  std::string_view key, end;  // of kReads and kWrites; as in RangeRequest
-  std::int64_t session = 0;   // of the others: a lease or native session
+  std::string_view key, end;  // as in RangeRequest
+  std::int64_t session = 0;   // of the last two: a lease or native session
 };
 
 class Touches {
  public:
   void Reads(std::string_view key, std::string_view end) { all_.push_back({Touch::How::kReads, key, end}); }
   void Writes(std::string_view key, std::string_view end) { all_.push_back({Touch::How::kWrites, key, end}); }
+  void Compares(std::string_view key, std::string_view end) { all_.push_back({Touch::How::kCompares, key, end}); }
+  void Guards(std::string_view prefix) { all_.push_back({Touch::How::kGuards, prefix, {}}); }
   void KeepsKeysOf(std::int64_t session) { all_.push_back({Touch::How::kKeepsKeysOf, {}, {}, session}); }
   void EndsKeysOf(std::int64_t session) { all_.push_back({Touch::How::kEndsKeysOf, {}, {}, session}); }
 

@@ -26,7 +26,7 @@ bool Covers(const Touch& touch, const std::string& key) {
 
 bool Names(const CommandBody& body, const std::string& key, std::int64_t lease_of_key) {
   for (const Touch& touch : Plan(body).touches()) {
-    const bool by_key = touch.how == How::kReads || touch.how == How::kWrites;
+    const bool by_key = touch.how != How::kKeepsKeysOf && touch.how != How::kEndsKeysOf;
     if (by_key ? Covers(touch, key) : touch.session == lease_of_key) return true;
   }
   return false;

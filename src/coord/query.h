@@ -18,6 +18,7 @@
 #include "coord/cluster/types.h"
 #include "coord/command.h"
 #include "coord/kv/types.h"
+#include "coord/lock/types.h"
 #include "coord/session/types.h"
 
 namespace quorate::coord {
@@ -90,10 +91,11 @@ struct PasswordInfo {
 };
 
 using Query = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
-                           StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery>;
-using AnswerBody =
-    std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv, std::optional<LeaseInfo>, LeaseIds,
-                 std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo>;
+                           StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
+                           TokenQuery, LocksQuery, AwaitTicket, StopAwaiting>;
+using AnswerBody = std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv,
+                                std::optional<LeaseInfo>, LeaseIds, std::vector<MemberInfo>, StatusInfo, AuthState,
+                                UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo, LockList, TicketState>;
 struct Answer {
   Revision revision = 0;  // the store's when it was read: what a response header carries
   AnswerBody body;

@@ -33,10 +33,14 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       members(tables),
       alarms(tables),
       level(tables),
+      locks(tables, *timeline, sessions, options.locks),
+      guards(tables, options.locks),
+      incidents(tables, options.locks),
+      fencing(locks, guards, incidents, level),
       auth(tables),
-      access(auth, sessions),
+      access(auth, sessions, fencing),
       admission(options.group, access, alarms, level, sessions),
-      kv(*timeline, sessions) {}
+      kv(*timeline, sessions, fencing) {}
 
 Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store::Engine& engine) {
   // First of all: what a newer build has written may look damaged to this one.

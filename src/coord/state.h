@@ -1,6 +1,5 @@
 // State: the replicated state of one group over one engine: the write buffer, the timeline with its keyspaces, and the
-// views of the small
-// tables. Replaced as a whole when a snapshot is installed.
+// views of the small tables. Replaced as a whole when a snapshot is installed.
 //
 // Owned by Machine. Thread rule: the owner's thread.
 #pragma once
@@ -15,6 +14,7 @@
 #include "coord/cluster/feature_level.h"
 #include "coord/cluster/members.h"
 #include "coord/kv/kv_executor.h"
+#include "coord/lock/fencing.h"
 #include "coord/machine.h"
 #include "coord/session/sessions.h"
 #include "coord/tables.h"
@@ -38,6 +38,10 @@ struct State {
   Members members;
   Alarms alarms;
   FeatureLevel level;
+  Locks locks;
+  Guards guards;
+  Incidents incidents;
+  Fencing fencing;
   Auth auth;
   Access access;
   Admission admission;

@@ -41,6 +41,11 @@ constexpr std::uint64_t kCapableTurnNs = 20'000'000;
 constexpr int kCapableTurnsMax = 100;  // two seconds: etcdctl waits for five
 constexpr int kGoneTurnsMax = 200;     // four seconds, within the clients' patience
 
+std::uint32_t LevelOf(const coord::Command& command) {
+  const bool fenced = !command.envelope.fences.empty() || command.envelope.force;
+  return std::max(coord::RulesOf(command.body).level, fenced ? coord::kLocksLevel : coord::kFeatureLevelMin);
+}
+
 ReplicaId LeavingMember(const coord::CommandBody& body) {
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) return remove->id;
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) return replace->old_id;
@@ -78,20 +83,32 @@ void GroupBackend::ProposeAs(const coord::Identity& who, const coord::RequestCon
   WhenCapable(context.deadline_ns, std::move(command), kCapableTurnsMax, std::move(done));
 }
 
-bool GroupBackend::IsCapable(const coord::CommandBody& body) const {
-  const std::uint32_t level = coord::RulesOf(body).level;
+bool GroupBackend::IsCapable(std::uint32_t level) const {
   if (level == coord::kFeatureLevelMin) return true;  // every put passes here
   return machine_.feature_level() >= level && (level != coord::kMembersLevel || present_.now());
 }
 
 // A cluster begins at the lowest level and rises as soon as all first members were linked, which takes a moment after
-// the first start: what needs more waits for that, and is refused by apply when it does not come. Changes of members
+// the first start: what needs more waits for that, and is refused when it does not come. Changes of members
 // also wait until this member knows who they are now.
 void GroupBackend::WhenCapable(std::uint64_t deadline_ns, coord::Command&& command, int turns, Done&& done) {
-  if (turns == 0 || IsCapable(command.body)) return ProposeNow(deadline_ns, std::move(command), std::move(done));
+  if (IsCapable(LevelOf(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
+  if (turns == 0) return ProposeIfKnown(deadline_ns, std::move(command), std::move(done));
   executor_.After(kCapableTurnNs, [this, deadline_ns, command = std::move(command), turns, done = std::move(done),
                                    alive = std::weak_ptr<const bool>(alive_)]() mutable {
     if (!alive.expired()) WhenCapable(deadline_ns, std::move(command), turns - 1, std::move(done));
+  });
+}
+
+// What every released build can read is left to apply. Anything newer must stay out of the log: an older member would
+// halt at it, or pass over its fence. This member may merely be behind, so it asks first.
+void GroupBackend::ProposeIfKnown(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
+  if (LevelOf(command) <= coord::kAuthLevel) return ProposeNow(deadline_ns, std::move(command), std::move(done));
+  group_.ReadBarrier(deadline_ns, [this, deadline_ns, command = std::move(command), done = std::move(done),
+                                   alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) mutable {
+    if (alive.expired() || fate != replica::Fate::kApplied) return done(coord::errors::NoLeader());
+    if (!IsCapable(LevelOf(command))) return done(coord::errors::NotCapable());
+    ProposeNow(deadline_ns, std::move(command), std::move(done));
   });
 }
 

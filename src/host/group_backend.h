@@ -50,7 +50,8 @@ class GroupBackend final : public coord::MachineBackend {
 
   std::vector<coord::MemberInfo> KnownMembers() const;  // to the cluster
   void ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
-  bool IsCapable(const coord::CommandBody& body) const;
+  bool IsCapable(std::uint32_t level) const;
+  void ProposeIfKnown(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void WhenCapable(std::uint64_t deadline_ns, coord::Command&& command, int turns, Done&& done);
   void Submit(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void WhenGone(ReplicaId member, int turns, std::function<void()> done);

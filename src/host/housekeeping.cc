@@ -82,6 +82,7 @@ void Housekeeping::Publish() {
 
 void Housekeeping::PumpWatches() {
   if (backend_.machine().watches().Pump()) PumpSoon();
+  backend_.machine().locks().Pump();
 }
 
 void Housekeeping::PumpSoon() {

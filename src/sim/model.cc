@@ -115,6 +115,8 @@ coord::CommandOutcome Model::Execute(const coord::Command& command) {
     newest_leader_ = command.envelope.leader;
     time_ns_ = std::max(time_ns_, command.envelope.cluster_time_ns);
   }
+  envelope_ = command.envelope;
+  shown_.clear();
   coord::CommandOutcome outcome;
   outcome.status = TakeTurn(command.envelope);
   if (outcome.status.ok()) {
@@ -123,6 +125,7 @@ coord::CommandOutcome Model::Execute(const coord::Command& command) {
                   : std::visit([this](const auto& body) { return Run(body); }, command.body);
   }
   if (events_.contains(revision_ + 1)) ++revision_;
+  locks_.Settle();
   outcome.revision = revision_;
   return outcome;
 }
@@ -220,10 +223,12 @@ void Model::Erase(const std::string& key) {
 
 coord::CommandOutcome Model::Run(const coord::PutRequest& put) {
   const Status valid = Validate(put);
+  if (valid.ok() && !MayWrite(put.key)) return Refused(StatusCode::kFailedPrecondition);
   return valid.ok() ? Good(Perform(put)) : Refused(valid.code());
 }
 
 coord::CommandOutcome Model::Run(const coord::DeleteRangeRequest& erase) {
+  if (!MayWrite(erase.key, erase.end)) return Refused(StatusCode::kFailedPrecondition);
   return Good(Perform(erase));
 }
 
@@ -232,6 +237,8 @@ coord::CommandOutcome Model::Run(const coord::TxnRequest& txn) {
   Choose(txn, &path);
   std::size_t at = 0;
   if (const Status valid = Validate(txn, path, &at); !valid.ok()) return Refused(valid.code());
+  at = 0;
+  if (!MayWrite(txn, path, &at)) return Refused(StatusCode::kFailedPrecondition);
   at = 0;
   return Good(Perform(txn, path, &at));
 }
@@ -253,6 +260,7 @@ coord::CommandOutcome Model::Run(const coord::LeaseGrantRequest& grant) {
 
 coord::CommandOutcome Model::Run(const coord::LeaseRevokeRequest& revoke) {
   if (FindLease(revoke.id) == nullptr) return Refused(StatusCode::kNotFound);
+  if (!MayEnd(revoke.id)) return Refused(StatusCode::kFailedPrecondition);
   End(revoke.id);
   return Good(coord::LeaseRevokeResponse{});
 }
@@ -297,6 +305,7 @@ coord::CommandOutcome Model::Run(const coord::OpenSessionRequest& open) {
 coord::CommandOutcome Model::Run(const coord::CloseSessionRequest& close) {
   if (!KnowsSessions()) return Refused(StatusCode::kFailedPrecondition);
   if (FindSession(close.id) == nullptr) return Refused(StatusCode::kNotFound);
+  if (!MayEnd(static_cast<std::int64_t>(close.id.value))) return Refused(StatusCode::kFailedPrecondition);
   End(static_cast<std::int64_t>(close.id.value));
   return Good(coord::CloseSessionResponse{});
 }
@@ -363,6 +372,17 @@ coord::CommandOutcome Model::Run(const coord::AlarmRequest& alarm) {
   return Good(coord::AlarmResponse{});
 }
 
+bool Model::MayEnd(std::int64_t lease) {
+  shown_ = locks_.FencesOf(lease);
+  const std::set<std::string>& keys = leases_.at(lease).keys;
+  return std::all_of(keys.begin(), keys.end(), [this](const std::string& key) { return MayWrite(key); });
+}
+
+void Model::Prolong(std::int64_t lease) {
+  Lease& kept = leases_.at(lease);
+  kept.deadline_ns = time_ns_ + static_cast<std::uint64_t>(kept.ttl) * kNsPerSecond + kept.ttl_ms * kNsPerMs;
+}
+
 void Model::End(std::int64_t lease) {
   const std::set<std::string> keys = leases_.at(lease).keys;
   for (const std::string& key : keys) Erase(key);
@@ -372,6 +392,7 @@ void Model::End(std::int64_t lease) {
 // ---- transactions: all compares first, then all that could be refused, then the operations in order
 
 bool Model::Holds(const Compare& compare, Revision at) const {
+  if (const std::optional<coord::Fence> fence = LockModel::FenceOf(compare)) return locks_.HolderOf(*fence) != nullptr;
   std::vector<store::KeyValue> present;
   for (const std::string& key : KeysIn(compare.key, compare.end)) {
     if (std::optional<store::KeyValue> kv = At(key, at)) present.push_back(*std::move(kv));
@@ -384,12 +405,25 @@ bool Model::Hold(const std::vector<Compare>& compares, Revision at) const {
   return std::all_of(compares.begin(), compares.end(), [&](const Compare& compare) { return Holds(compare, at); });
 }
 
-void Model::Choose(const coord::TxnRequest& txn, Path* path) const {
+void Model::Choose(const coord::TxnRequest& txn, Path* path) {
+  for (const Compare& compare : txn.compares) {
+    if (const std::optional<coord::Fence> fence = LockModel::FenceOf(compare)) shown_.push_back(*fence);
+  }
   const bool succeeded = Hold(txn.compares, newest());
   path->push_back(succeeded);
   for (const coord::RequestOp& op : Branch(txn, succeeded)) {
     if (const auto* nested = std::get_if<NestedTxn>(&op)) Choose(**nested, path);
   }
+}
+
+bool Model::MayWrite(const coord::TxnRequest& txn, const Path& path, std::size_t* at) const {
+  const std::vector<coord::RequestOp>& ops = Branch(txn, path[(*at)++]);
+  return std::all_of(ops.begin(), ops.end(), [&](const coord::RequestOp& op) {
+    if (const auto* put = std::get_if<coord::PutRequest>(&op)) return MayWrite(put->key);
+    if (const auto* erase = std::get_if<coord::DeleteRangeRequest>(&op)) return MayWrite(erase->key, erase->end);
+    const auto* nested = std::get_if<NestedTxn>(&op);
+    return nested == nullptr || MayWrite(**nested, path, at);
+  });
 }
 
 Status Model::ValidateRevision(Revision revision) const {
@@ -501,6 +535,11 @@ struct BodyPrinter {
   void operator()(const coord::AuthResponse&) const { out << "auth"; }
   void operator()(const coord::AssignTokenResponse& token) const { out << "token " << token.index.value; }
   void operator()(const coord::TokensResponse&) const { out << "tokens"; }
+  void operator()(const coord::TicketState& state) const {
+    out << "ticket " << state.ticket.id << " token " << state.ticket.token << " end "
+        << static_cast<int>(state.ended.code());
+  }
+  void operator()(const coord::LocksChanged& changed) const { out << "locks changed " << changed.count; }
 };
 
 }  // namespace

@@ -2,7 +2,7 @@
 // nothing removed. Executes the decided commands once and says what each outcome, read and event must be.
 //
 // Used by sim/model_checker. It knows the commands that the workload makes: put, delete range, transaction (nested
-// too), compaction, leases. Thread rule: one thread.
+// too), compaction, leases, and by LockModel locks. Thread rule: one thread.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "coord/command.h"
+#include "sim/lock_model.h"
 #include "store/key_value.h"
 
 namespace quorate::sim {
@@ -39,8 +40,10 @@ class Model {
     std::uint64_t last_sequence = 0;
   };
   const std::map<std::int64_t, Lease>& leases() const { return leases_; }
+  const LockModel& locks() const { return locks_; }
 
  private:
+  friend class LockModel;
   using Path = std::vector<bool>;  // which branch each transaction takes, in order of execution
 
   coord::CommandOutcome Run(const coord::PutRequest& put);
@@ -71,7 +74,25 @@ class Model {
     return {};
   }
 
-  void Choose(const coord::TxnRequest& txn, Path* path) const;
+  template <class Body>
+    requires(coord::LockKinds::kHas<Body>)
+  coord::CommandOutcome Run(const Body& body) {
+    const auto response = locks_.Run(body);
+    coord::CommandOutcome outcome;
+    outcome.status = response.status();
+    if (response.ok()) outcome.body = *response;
+    return outcome;
+  }
+
+  // By the locks, for the command that runs.
+  bool MayWrite(const std::string& key, const std::string& end = {}) const {
+    return locks_.MayWrite(envelope_, shown_, key, end);
+  }
+  bool MayWrite(const coord::TxnRequest& txn, const Path& path, std::size_t* at) const;
+  bool MayEnd(std::int64_t lease);
+  void Prolong(std::int64_t lease);
+
+  void Choose(const coord::TxnRequest& txn, Path* path);
   Status Validate(const coord::TxnRequest& txn, const Path& path, std::size_t* at) const;
   Status Validate(const coord::PutRequest& put) const;
   Status ValidateRevision(Revision revision) const;
@@ -101,6 +122,9 @@ class Model {
   std::map<std::string, std::vector<store::KeyValue>> versions_;  // ascending; version 0 = a deletion
   std::map<Revision, std::vector<store::Event>> events_;          // those of revision_ + 1 are of the open command
   std::map<std::int64_t, Lease> leases_;
+  LockModel locks_{*this};
+  coord::Envelope envelope_;         // of the command that runs
+  std::vector<coord::Fence> shown_;  // by its compares, or the session that it ends
 };
 
 // Everything a client could tell apart, as text; of a refusal the code alone.

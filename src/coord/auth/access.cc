@@ -1,6 +1,8 @@
 #include "coord/auth/access.h"
 
+#include "base/prefix.h"
 #include "coord/errors.h"
+#include "coord/lock/fencing.h"
 
 namespace quorate::coord {
 
@@ -36,6 +38,14 @@ Status Access::CheckTouches(const Identity& who, const Touches& touches) const {
       case Touch::How::kWrites:
         RETURN_IF_ERROR(auth_.CheckKeys(who, touch.key, touch.end, Permission::Type::kWrite));
         break;
+      case Touch::How::kCompares: {
+        const std::optional<std::string_view> lock = fencing_.LockOf(touch.key, touch.end);
+        RETURN_IF_ERROR(lock ? CheckSeesLock(who, *lock) : CheckRead(who, touch.key, touch.end));
+        break;
+      }
+      case Touch::How::kGuards:
+        RETURN_IF_ERROR(auth_.CheckKeys(who, touch.key, PrefixEnd(std::string(touch.key)), Permission::Type::kWrite));
+        break;
       case Touch::How::kKeepsKeysOf:
       case Touch::How::kEndsKeysOf:
         RETURN_IF_ERROR(CheckWritesKeysOf(who, touch.session));
@@ -59,6 +69,10 @@ Status Access::CheckLeaseKeys(const Identity& who, std::int64_t lease) const {
   RETURN_IF_ERROR(auth_.CheckUser(who));
   for (const std::string_view key : sessions_.KeysOf(lease)) RETURN_IF_ERROR(CheckRead(who, key, {}));
   return {};
+}
+
+Status Access::CheckSeesLock(const Identity& who, std::string_view lock) const {
+  return CheckRead(who, lock, {}).ok() ? Status() : auth_.CheckKeys(who, lock, {}, Permission::Type::kWrite);
 }
 
 Status Access::CheckAllLeases(const Identity& who) const {

@@ -17,9 +17,12 @@
 
 namespace quorate::coord {
 
+class Fencing;
+
 class Access {
  public:
-  Access(const Auth& auth, const Sessions& sessions) : auth_(auth), sessions_(sessions) {}
+  Access(const Auth& auth, const Sessions& sessions, const Fencing& fencing)
+      : auth_(auth), sessions_(sessions), fencing_(fencing) {}
 
   bool open() const { return !auth_.enabled(); }  // to everybody, for everything
   Status CheckCommand(const Identity& who, const Plan& plan) const;
@@ -32,6 +35,8 @@ class Access {
   // What is attached to a lease, or to any: who may not read all of it must not be told.
   Status CheckLeaseKeys(const Identity& who, std::int64_t lease) const;
   Status CheckAllLeases(const Identity& who) const;
+  // Its holders and tokens are told to who may read or write the key of its name.
+  Status CheckSeesLock(const Identity& who, std::string_view lock) const;
 
  private:
   Status CheckTouches(const Identity& who, const Touches& touches) const;
@@ -39,6 +44,7 @@ class Access {
 
   const Auth& auth_;
   const Sessions& sessions_;
+  const Fencing& fencing_;
 };
 
 }  // namespace quorate::coord

@@ -35,7 +35,7 @@ void AddTouches(const std::shared_ptr<const TxnRequest>& nested, Touches* touche
 
 template <class Request>
 auto ExecuteOnKeys(const Request& request, const Execution& run) {
-  auto response = run.state.kv.Execute(request);
+  auto response = run.state.kv.Execute(request, run.envelope);
   if (response.ok() || (QUORATE_BUG(coord_txn_partial_apply) && run.state.timeline->wrote())) run.CommitKeys();
   return response;
 }
@@ -55,7 +55,7 @@ void AddTouches(const DeleteRangeRequest& erase, Touches* touches) {
   if (erase.prev_kv) touches->Reads(erase.key, erase.end);
 }
 void AddTouches(const TxnRequest& txn, Touches* touches) {
-  for (const Compare& compare : txn.compares) touches->Reads(compare.key, compare.end);
+  for (const Compare& compare : txn.compares) touches->Compares(compare.key, compare.end);
   for (const auto* branch : {&txn.success, &txn.failure}) {
     for (const RequestOp& op : *branch) std::visit([touches](const auto& one) { AddTouches(one, touches); }, op);
   }

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "coord/errors.h"
 #include "coord/kv/range.h"
+#include "coord/lock/fencing.h"
 #include "coord/machine.h"
 
 namespace quorate::coord {
@@ -27,22 +28,24 @@ const std::vector<RequestOp>& Branch(const TxnRequest& request, bool succeeded) 
 
 }  // namespace
 
-Result<PutResponse> KvExecutor::Execute(const PutRequest& request) {
+Result<PutResponse> KvExecutor::Execute(const PutRequest& request, const Envelope& envelope) {
   RETURN_IF_ERROR(CheckPut(request));
   RETURN_IF_ERROR(CheckReadBytes(keys_, request));
   RETURN_IF_ERROR(Validate(request));
+  if (fencing_.Concerns(envelope)) RETURN_IF_ERROR(AdmitWrite(envelope, request.key, {}));
   timeline_.Begin();
   return Run(request);
 }
 
-Result<DeleteRangeResponse> KvExecutor::Execute(const DeleteRangeRequest& request) {
+Result<DeleteRangeResponse> KvExecutor::Execute(const DeleteRangeRequest& request, const Envelope& envelope) {
   RETURN_IF_ERROR(CheckDeleteRange(request));
   RETURN_IF_ERROR(CheckReadBytes(keys_, request));
+  if (fencing_.Concerns(envelope)) RETURN_IF_ERROR(AdmitWrite(envelope, request.key, request.end));
   timeline_.Begin();
   return Run(request);
 }
 
-Result<TxnResponse> KvExecutor::Execute(const TxnRequest& request) {
+Result<TxnResponse> KvExecutor::Execute(const TxnRequest& request, const Envelope& envelope) {
   RETURN_IF_ERROR(CheckTxn(request, kNoOpsLimit));
   RETURN_IF_ERROR(CheckReadBytes(keys_, request));
   Path path;
@@ -52,15 +55,22 @@ Result<TxnResponse> KvExecutor::Execute(const TxnRequest& request) {
     if (QUORATE_BUG(coord_txn_partial_apply)) RunFirstOp(Branch(request, path.front()));
     return valid;
   }
+  if (fencing_.Concerns(envelope)) {
+    Writes writes;
+    at = 0;
+    GatherWrites(request, path, &at, &writes);
+    RETURN_IF_ERROR(fencing_.Admit(envelope, std::move(writes)));
+  }
   at = 0;
   timeline_.Begin();
   TxnResponse response = Run(request, path, &at);
-  if (QUORATE_BUG(coord_cas_compares_after_write)) response.succeeded = ComparesHold(keys_, request.compares, nullptr);
+  if (QUORATE_BUG(coord_cas_compares_after_write))
+    response.succeeded = ComparesHold(keys_, fencing_, request.compares, nullptr);
   return response;
 }
 
 void KvExecutor::Choose(const TxnRequest& request, Path* path, store::ReadSet* reads) const {
-  const bool succeeded = ComparesHold(keys_, request.compares, reads);
+  const bool succeeded = ComparesHold(keys_, fencing_, request.compares, reads);
   path->push_back(succeeded);
   for (const RequestOp& op : Branch(request, succeeded)) {
     if (const auto* nested = std::get_if<NestedTxn>(&op)) Choose(**nested, path, reads);
@@ -84,6 +94,25 @@ Status KvExecutor::Validate(const TxnRequest& request, const Path& path, std::si
     }
   }
   return {};
+}
+
+void KvExecutor::GatherWrites(const TxnRequest& request, const Path& path, std::size_t* at, Writes* writes) const {
+  for (const Compare& compare : request.compares) {
+    if (std::optional<Fence> shown = fencing_.ShownBy(compare)) writes->shown.push_back(*std::move(shown));
+  }
+  for (const RequestOp& op : Branch(request, path[(*at)++])) {
+    if (const auto* put = std::get_if<PutRequest>(&op)) {
+      writes->ranges.emplace_back(put->key, "");
+    } else if (const auto* erase = std::get_if<DeleteRangeRequest>(&op)) {
+      writes->ranges.emplace_back(erase->key, erase->end);
+    } else if (const auto* nested = std::get_if<NestedTxn>(&op)) {
+      if (!QUORATE_BUG(lock_nested_write_unchecked)) GatherWrites(**nested, path, at, writes);
+    }
+  }
+}
+
+Status KvExecutor::AdmitWrite(const Envelope& envelope, std::string_view key, std::string_view end) {
+  return fencing_.Admit(envelope, {.ranges = {std::pair(key, end)}});
 }
 
 PutResponse KvExecutor::Run(const PutRequest& request) {
@@ -256,10 +285,10 @@ Status CheckReadBytes(const store::Keyspace& keys, const TxnRequest& request) {
   return CheckBytes(keys, request);
 }
 
-Result<TxnResponse> ExecuteReadTxn(const store::Keyspace& keys, const TxnRequest& request, store::ReadSet* reads,
-                                   store::ReadBudget* budget) {
+Result<TxnResponse> ExecuteReadTxn(const store::Keyspace& keys, const Fencing& fencing, const TxnRequest& request,
+                                   store::ReadSet* reads, store::ReadBudget* budget) {
   TxnResponse response;
-  response.succeeded = ComparesHold(keys, request.compares, reads);
+  response.succeeded = ComparesHold(keys, fencing, request.compares, reads);
   const std::vector<RequestOp>& ops = Branch(request, response.succeeded);
   for (const RequestOp& op : ops) RETURN_IF_ERROR(CheckRevision(keys, std::get<RangeRequest>(op).revision));
   response.responses.reserve(ops.size());

@@ -19,14 +19,18 @@
 
 namespace quorate::coord {
 
+struct Envelope;
+class Fencing;
+struct Writes;
+
 class KvExecutor {
  public:
-  KvExecutor(store::Timeline& timeline, Sessions& sessions)
-      : timeline_(timeline), keys_(timeline.keyspace(store::Model::kEtcd)), sessions_(sessions) {}
+  KvExecutor(store::Timeline& timeline, Sessions& sessions, Fencing& fencing)
+      : timeline_(timeline), keys_(timeline.keyspace(store::Model::kEtcd)), sessions_(sessions), fencing_(fencing) {}
 
-  Result<PutResponse> Execute(const PutRequest& request);
-  Result<DeleteRangeResponse> Execute(const DeleteRangeRequest& request);
-  Result<TxnResponse> Execute(const TxnRequest& request);
+  Result<PutResponse> Execute(const PutRequest& request, const Envelope& envelope);
+  Result<DeleteRangeResponse> Execute(const DeleteRangeRequest& request, const Envelope& envelope);
+  Result<TxnResponse> Execute(const TxnRequest& request, const Envelope& envelope);
 
   // Notes in `reads` what Execute would have to read from the engine. Nothing noted: it is all in memory. What it notes
   // may depend on what is already there: ask again once it is loaded.
@@ -47,6 +51,8 @@ class KvExecutor {
   void Need(const RangeRequest& request, const Deletes& deleted, store::ReadSet* reads) const;
   Status Validate(const PutRequest& request) const;
   Status Validate(const TxnRequest& request, const Path& path, std::size_t* at) const;
+  void GatherWrites(const TxnRequest& request, const Path& path, std::size_t* at, Writes* writes) const;
+  Status AdmitWrite(const Envelope& envelope, std::string_view key, std::string_view end);
 
   PutResponse Run(const PutRequest& request);
   DeleteRangeResponse Run(const DeleteRangeRequest& request);
@@ -58,11 +64,12 @@ class KvExecutor {
   store::Timeline& timeline_;
   store::Keyspace& keys_;
   Sessions& sessions_;
+  Fencing& fencing_;
 };
 
 // A transaction of plain ranges, on local state, outside the log.
-Result<TxnResponse> ExecuteReadTxn(const store::Keyspace& keys, const TxnRequest& request, store::ReadSet* reads,
-                                   store::ReadBudget* budget = nullptr);
+Result<TxnResponse> ExecuteReadTxn(const store::Keyspace& keys, const Fencing& fencing, const TxnRequest& request,
+                                   store::ReadSet* reads, store::ReadBudget* budget = nullptr);
 
 // A command brings no more than this of the keyspace into memory: values that it compares, ranges that it reads,
 // previous values that it answers with. Sizes are in the index of every member, so all refuse the same commands.

@@ -7,6 +7,7 @@
 
 #include "base/bug.h"
 #include "coord/errors.h"
+#include "coord/lock/fencing.h"
 
 namespace quorate::coord {
 namespace {
@@ -151,9 +152,14 @@ RangeResponse ExecuteRange(const store::Keyspace& keys, const RangeRequest& requ
   return response;
 }
 
-bool ComparesHold(const store::Keyspace& keys, const std::vector<Compare>& compares, store::ReadSet* reads) {
-  return std::all_of(compares.begin(), compares.end(),
-                     [&](const Compare& compare) { return Holds(keys, compare, reads); });
+bool ComparesHold(const store::Keyspace& keys, const Fencing& fencing, const std::vector<Compare>& compares,
+                  store::ReadSet* reads) {
+  return std::all_of(compares.begin(), compares.end(), [&](const Compare& compare) {
+    const std::optional<std::string_view> lock = fencing.LockOf(compare.key, compare.end);
+    if (!lock) return Holds(keys, compare, reads);
+    const std::optional<KeyValue> held = fencing.VirtualKey(*lock, compare);
+    return held ? Holds(compare, *held) : MissingHolds(compare);
+  });
 }
 
 }  // namespace quorate::coord

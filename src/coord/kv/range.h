@@ -10,6 +10,8 @@
 
 namespace quorate::coord {
 
+class Fencing;
+
 // Whether `revision` can be read: etcd's errors for a future and for a compacted one. 0 is the newest.
 Status CheckRevision(const store::Keyspace& keys, Revision revision);
 
@@ -22,6 +24,7 @@ RangeResponse ExecuteRange(const store::Keyspace& keys, const RangeRequest& requ
 std::int64_t LimitOfReading(const RangeRequest& request);
 
 // Whether every compare holds. A missing key has version, revisions and lease 0; its value equals nothing.
-bool ComparesHold(const store::Keyspace& keys, const std::vector<Compare>& compares, store::ReadSet* reads);
+bool ComparesHold(const store::Keyspace& keys, const Fencing& fencing, const std::vector<Compare>& compares,
+                  store::ReadSet* reads);
 
 }  // namespace quorate::coord

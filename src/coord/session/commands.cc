@@ -8,13 +8,23 @@ namespace {
 
 constexpr std::uint64_t kLeaseBytes = 64;  // as etcd estimates
 
-// `end` ends leases or sessions: their keys go in one revision.
+// `end` ends some of these leases or sessions: their keys go in one revision, then their locks pass on.
 template <typename End>
-auto EndKeys(const Execution& run, End end) {
+auto EndSessions(const std::vector<std::int64_t>& ids, const Execution& run, End end) {
   run.state.timeline->Begin();
   auto response = end();
   run.CommitKeys();
+  for (const std::int64_t id : ids) {
+    if (!run.state.sessions.Exists(id)) run.state.locks.OnSessionEnded(id);
+  }
+  run.SettleLocks();
   return response;
+}
+
+// Where there is no such one, that is the answer.
+Status AdmitEnd(std::int64_t id, SessionRecord::Kind kind, const Execution& run) {
+  const Sessions& sessions = run.state.sessions;
+  return sessions.Exists(id) && sessions.record(id).kind == kind ? AdmitEndOfSession(id, run) : Status();
 }
 
 }  // namespace
@@ -44,7 +54,8 @@ Result<LeaseGrantResponse> Execute(const LeaseGrantRequest& grant, const Executi
 }
 
 Result<LeaseRevokeResponse> Execute(const LeaseRevokeRequest& revoke, const Execution& run) {
-  return EndKeys(run, [&] { return run.state.sessions.Revoke(revoke); });
+  RETURN_IF_ERROR(AdmitEnd(revoke.id, SessionRecord::Kind::kLease, run));
+  return EndSessions({revoke.id}, run, [&] { return run.state.sessions.Revoke(revoke); });
 }
 
 Result<LeaseRenewResponse> Execute(const LeaseRenewRequest& renew, const Execution& run) {
@@ -52,7 +63,11 @@ Result<LeaseRenewResponse> Execute(const LeaseRenewRequest& renew, const Executi
 }
 
 Result<ExpireResponse> Execute(const ExpireRequest& expire, const Execution& run) {
-  return EndKeys(run, [&] { return run.state.sessions.Expire(expire, run.now_ns()); });
+  for (const std::int64_t id : expire.leases) {
+    if (run.state.guards.empty() || !run.state.sessions.IsOverdue(id, run.now_ns())) continue;
+    run.state.fencing.OnKeysExpire(run.envelope, id, run.state.sessions.KeysOf(id));
+  }
+  return EndSessions(expire.leases, run, [&] { return run.state.sessions.Expire(expire, run.now_ns()); });
 }
 
 // Its stamp, which every command has, is all that it is for.
@@ -65,7 +80,9 @@ Result<OpenSessionResponse> Execute(const OpenSessionRequest& open, const Execut
 }
 
 Result<CloseSessionResponse> Execute(const CloseSessionRequest& close, const Execution& run) {
-  return EndKeys(run, [&] { return run.state.sessions.Close(close); });
+  const auto id = static_cast<std::int64_t>(close.id.value);
+  RETURN_IF_ERROR(AdmitEnd(id, SessionRecord::Kind::kNative, run));
+  return EndSessions({id}, run, [&] { return run.state.sessions.Close(close); });
 }
 
 Result<RenewSessionsResponse> Execute(const RenewSessionsRequest& renew, const Execution& run) {

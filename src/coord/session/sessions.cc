@@ -65,6 +65,12 @@ std::optional<Sessions::Found> Sessions::FindKind(std::int64_t id, Kind kind) {
   return found;
 }
 
+const SessionRecord& Sessions::record(std::int64_t id) const {
+  const auto found = sessions_.find(id);
+  CHECK(found != sessions_.end()) << "session " << id << " has ended";
+  return *found->second;
+}
+
 void Sessions::AddToViews(std::int64_t lease, Session session) {
   deadlines_.insert({session.deadline_ns, lease});
   sessions_.emplace(lease, std::make_unique<Session>(std::move(session)));

@@ -67,6 +67,10 @@ class Sessions {
   std::optional<std::uint64_t> LastSequence(SessionId id) const;
 
   bool Exists(std::int64_t lease) const { return sessions_.contains(lease); }
+  bool IsOverdue(std::int64_t id, std::uint64_t now_ns) const { return Exists(id) && record(id).deadline_ns <= now_ns; }
+  // Of either kind. Both REQUIRE that it exists.
+  const SessionRecord& record(std::int64_t id) const;
+  void Prolong(std::int64_t id, std::uint64_t now_ns) { Prolong(sessions_.find(id), now_ns); }
   // The key's newest record now names `lease` (0 = none): detaches it from any other.
   void Attach(std::string_view key, std::int64_t lease);
   void Detach(std::string_view key) { Attach(key, 0); }

@@ -1,0 +1,166 @@
+// Every door to a guarded key, with every kind of token; and who may.
+#include "coord/lock/fencing.h"
+
+#include <memory>
+#include <vector>
+
+#include "coord/lock/locks_testing.h"
+
+namespace quorate::coord {
+namespace {
+
+class FencingTest : public LockFixture {
+ protected:
+  FencingTest() { Do(AddGuard{"l", "g/"}); }
+
+  static Envelope Showing(Revision token, std::string lock = "l") {
+    Envelope envelope;
+    envelope.fences = {{0, std::move(lock), token}};
+    return envelope;
+  }
+  static Envelope Forced() {
+    Envelope envelope;
+    envelope.force = {"ann", "repair"};
+    return envelope;
+  }
+  static PutRequest Write(std::string key = "g/k", std::int64_t lease = 0) {
+    return MachineHarness::MakePut(std::move(key), "v", lease);
+  }
+  static TxnRequest IfHolds(Revision token, Compare::Target target = Compare::Target::kMod) {
+    return {{{Compare::Result::kEqual, target, std::string(kFenceKeyPrefix) + "l", "", token, std::to_string(token)}},
+            {Write()},
+            {}};
+  }
+  void ExpectDoors(const Envelope& envelope, Reason reason) {
+    const TxnRequest nested{{}, {Write("free"), std::make_shared<const TxnRequest>(TxnRequest{{}, {Write()}, {}})}, {}};
+    const DeleteRangeRequest all{std::string(1, '\0'), std::string(1, '\0')};
+    for (const CommandBody& door : std::vector<CommandBody>{Write(), DeleteRangeRequest{"g/k", ""}, nested,
+                                                            TxnRequest{{}, {all}, {}}, Write(), all}) {
+      const Revision before = m_->revision();
+      EXPECT_EQ(Refusal(door, envelope), reason) << door.index();
+      EXPECT_EQ(m_->revision() == before, reason != Reason::kNone);
+    }
+  }
+};
+
+TEST_F(FencingTest, OnlyWhoHoldsNowWrites) {
+  ExpectDoors({}, Reason::kFenced);
+  const Ticket paused = Take("l", 1);
+  ExpectDoors({}, Reason::kFenced);
+  ExpectDoors(Showing(paused.token), Reason::kNone);
+  ExpectDoors(Showing(paused.token, ""), Reason::kNone);
+  ExpectDoors(Showing(Take("other", 1).token, ""), Reason::kFenced);
+  Release(paused);
+  m_.Reopen();
+  ExpectDoors(Showing(paused.token), Reason::kFenced);
+  const Ticket reader = Take("l", 2, LockMode::kShared);
+  ExpectDoors(Showing(reader.token), Reason::kFenced);
+  Release(reader);
+  const Ticket place = Take("l", 2, LockMode::kSemaphore);
+  ExpectDoors(Showing(place.token), Reason::kNone);
+  EXPECT_EQ(Do(Write(), Showing(paused.token)).status.message(),
+            Numbered("quorate: fenced: lock \"l\" guards \"g/\": token given 3, token current ", place.token));
+  Do(RemoveGuard{"l", "g/", "", ""});
+  ExpectDoors({}, Reason::kNone);
+  ExpectDoors(Showing(paused.token), Reason::kFenced);
+}
+
+TEST_F(FencingTest, ACompareShowsAToken) {
+  const Ticket a = Take("l", 1, LockMode::kSemaphore), b = Take("l", 2, LockMode::kSemaphore);
+  const auto succeeds = [this](const TxnRequest& txn) { return std::get<TxnResponse>(Do(txn).body).succeeded; };
+  for (const auto target :
+       {Compare::Target::kMod, Compare::Target::kCreate, Compare::Target::kVersion, Compare::Target::kValue}) {
+    EXPECT_TRUE(succeeds(IfHolds(a.token, target)));
+  }
+  Release(a);
+  TxnRequest stale = IfHolds(a.token);
+  EXPECT_FALSE(succeeds(stale));
+  stale.failure = stale.success;
+  EXPECT_EQ(Refusal(stale), Reason::kFenced);
+  EXPECT_TRUE(m_->ReadTxn({IfHolds(b.token).compares, {}, {}})->succeeded);
+  Release(b);
+  EXPECT_EQ(Refusal(IfHolds(0)), Reason::kFenced) << "that it is free is true, and no token";
+}
+
+TEST_F(FencingTest, AnOlderClusterSeesAKeyLikeAnyOther) {
+  MachineHarness old;
+  old.Apply(RaiseFeatureLevel{kLocksLevel - 1, {}});
+  EXPECT_TRUE(
+      std::get<TxnResponse>(old.Apply(IfHolds(old.Put(std::string(kFenceKeyPrefix) + "l", "v"))).body).succeeded);
+}
+
+TEST_F(FencingTest, WhoEndsALeaseByACallWrites) {
+  const Ticket first = Take("l", 1);
+  for (const std::int64_t lease : {1, 2, 3, 4}) Do(Write(Numbered("g/", lease), lease), Showing(first.token));
+  Release(first);
+  const Ticket next = Take("l", 2);
+  EXPECT_EQ(Refusal(LeaseRevokeRequest{1}), Reason::kFenced);
+  EXPECT_EQ(Refusal(LeaseRevokeRequest{1}, Showing(first.token)), Reason::kFenced);
+  EXPECT_TRUE(Do(LeaseRevokeRequest{3}, Showing(next.token)).status.ok());
+  EXPECT_TRUE(Do(LeaseRevokeRequest{2}).status.ok()) << "it holds the lock itself";
+  Do(ExpireRequest{{1}});
+  EXPECT_TRUE(List().incidents.empty());
+  EXPECT_TRUE(Do(LeaseRevokeRequest{4}, Forced()).status.ok());
+  m_.time_ns = 10 * kSecond;
+  Do(ExpireRequest{{1}});
+  EXPECT_EQ(m_.Value("g/1"), "(none)");
+  const std::vector<LockIncident> recorded = List("l").incidents;
+  ASSERT_EQ(recorded.size(), 2u);
+  EXPECT_EQ(recorded[0].who + recorded[0].why + recorded[0].what, "annrepairkey \"g/4\"");
+  EXPECT_EQ(recorded[1].what, "key \"g/1\" of lease 1");
+}
+
+// All ranges over a small alphabet, against guards that lie in and beside each other.
+TEST_F(FencingTest, ARangeNeedsTheTokenOfEachGuardThatItMeets) {
+  m_.check_hash = false;
+  std::vector<std::string> keys{""};
+  for (std::size_t i = 0; keys[i].size() < 3; ++i) keys.insert(keys.end(), {keys[i] + 'a', keys[i] + 'b'});
+  keys.erase(keys.begin());
+  const Envelope of_others = Showing(Take("l", 1).token);
+  for (const char* prefix : {"a", "aab", "ab", "bab"}) Do(AddGuard{"l", prefix});
+  for (const std::string& prefix : keys) {
+    Do(AddGuard{"m", prefix});
+    for (const std::string& key : keys) {
+      EXPECT_EQ(Do(Write(key), of_others).status.ok(), !key.starts_with(prefix)) << prefix << " " << key;
+      for (const std::string& end : keys) {
+        const auto in_both = [&](const std::string& one) { return one >= key && one < end && one.starts_with(prefix); };
+        EXPECT_EQ(Do(DeleteRangeRequest{key, end}, of_others).status.ok(),
+                  std::none_of(keys.begin(), keys.end(), in_both))
+            << prefix << " " << key << " " << end;
+      }
+    }
+    Do(RemoveGuard{"m", prefix, "", ""});
+  }
+}
+
+TEST_F(FencingTest, WithAuthLocksFollowThePermissionsOnKeys) {
+  Do(AddRole{"r"});
+  Do(GrantPermission{"r", {Permission::Type::kWrite, "l", ""}});
+  Do(GrantPermission{"r", {Permission::Type::kWrite, "g/", "g0"}});
+  for (const std::string name : {"root", "ann", "bob"}) {
+    Do(AddUser{name, "hash", false});
+    Do(GrantRole{name, name == "root" ? name : "r"});
+  }
+  Take("secret", 3);
+  Do(AuthEnable{});
+  user_ = "ann";
+  const Ticket anns = Take("l", 1);
+  EXPECT_TRUE(Do(IfHolds(anns.token)).status.ok());
+  EXPECT_TRUE(Do(AddGuard{"l", "g/sub"}).status.ok());
+  for (const CommandBody& body : std::vector<CommandBody>{Wish("m", 1), AddGuard{"l", "g"}, AddGuard{"l", "l"},
+                                                          AddGuard{"m", "g/"}, BreakLock{"l", 0, "", "why"}}) {
+    EXPECT_EQ(Refusal(body), Reason::kPermissionDenied) << body.index();
+  }
+  EXPECT_EQ(Refusal(Write(), Forced()), Reason::kPermissionDenied);
+  EXPECT_EQ(m_->locks().List({"ann", m_->auth().revision()}, {"", "", "", 9, 9})->locks.size(), 1u);
+  user_ = "bob";
+  EXPECT_EQ(Refusal(ReleaseLock{NameOf(anns)}), Reason::kTicketOfAnother);
+  EXPECT_EQ(Refusal(LeaseRevokeRequest{1}), Reason::kTicketOfAnother);
+  user_ = "root";
+  ExpectDoors(Forced(), Reason::kNone);
+  EXPECT_EQ(List().incidents.at(0).user, "root");
+  EXPECT_TRUE(Release(anns));
+}
+
+}  // namespace
+}  // namespace quorate::coord

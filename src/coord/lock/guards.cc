@@ -1,0 +1,73 @@
+#include "coord/lock/guards.h"
+
+#include <algorithm>
+
+#include "base/bug.h"
+#include "coord/lock/texts.h"
+
+namespace quorate::coord {
+
+Guards::Guards(Tables& tables, const LockLimits& limits) : limit_(limits.guards), rows_(tables) {
+  rows_.Load([this](std::string_view key, const Guard& guard) {
+    Insert(guard);
+    return !guard.prefix.empty() && key == EncodeLockRow(guard);
+  });
+}
+
+bool Guards::Has(const Guard& guard) const {
+  const auto found = locks_.find(guard.prefix);
+  return found != locks_.end() && found->second.contains(guard.lock);
+}
+
+void Guards::Insert(const Guard& guard) {
+  locks_[guard.prefix].insert(guard.lock);
+  prefixes_[guard.lock].insert(guard.prefix);
+  ++count_;
+}
+
+Result<bool> Guards::Add(const Guard& guard) {
+  if (Has(guard)) return false;
+  if (count_ >= limit_) return errors::LockLimit(limit_, "guards");
+  rows_.Put(EncodeLockRow(guard), nullptr, guard);
+  Insert(guard);
+  return true;
+}
+
+bool Guards::Remove(const Guard& guard) {
+  if (!Has(guard)) return false;
+  rows_.Erase(EncodeLockRow(guard), guard);
+  const auto erase = [](Index& index, const std::string& key, const std::string& value) {
+    index[key].erase(value);
+    if (index[key].empty()) index.erase(key);
+  };
+  erase(locks_, guard.prefix, guard.lock);
+  erase(prefixes_, guard.lock, guard.prefix);
+  --count_;
+  return true;
+}
+
+std::vector<Guards::Met> Guards::Meeting(std::string_view key, std::string_view end) const {
+  std::vector<Met> met;
+  const auto add = [&met](const Index::value_type& guards) {
+    for (const std::string& lock : guards.second) met.push_back({guards.first, lock});
+  };
+  const bool open = end == std::string_view("\0", 1);
+  if (!end.empty() && !open && end <= key) return met;
+  // The prefixes of the first key, longest first: none is longer than what the key shares with the guard before it.
+  for (std::string_view rest = key; !rest.empty();) {
+    auto before = locks_.upper_bound(rest);
+    if (before == locks_.begin()) break;
+    const std::string& prefix = (--before)->first;
+    if (rest.starts_with(prefix)) {
+      add(*before);
+      rest = rest.substr(0, prefix.size() - 1);
+    } else {
+      rest = {rest.begin(), std::mismatch(rest.begin(), rest.end(), prefix.begin(), prefix.end()).first};
+    }
+  }
+  if (end.empty() || QUORATE_BUG(lock_range_deletion_unchecked)) return met;
+  for (auto it = locks_.upper_bound(key); it != locks_.end() && (open || it->first < end); ++it) add(*it);
+  return met;
+}
+
+}  // namespace quorate::coord

@@ -1,0 +1,306 @@
+#include "coord/lock/locks.h"
+
+#include <algorithm>
+
+#include "base/bug.h"
+#include "coord/errors.h"
+#include "coord/lock/texts.h"
+
+namespace quorate::coord {
+namespace {
+
+constexpr std::uint64_t kMillisecondNs = 1'000'000;
+constexpr std::uint64_t kWaitMsMax = 1'000'000'000'000;  // 31 years; more would not fit into cluster time
+constexpr std::size_t kEndedWaitsMax = 500;              // by one command
+
+Ticket MakeTicket(const AcquireLock& request, const std::string& user, std::uint64_t now_ns) {
+  return {.lock = request.lock,
+          .owner = request.owner,
+          .user = user,
+          .session = request.session,
+          .own_session = request.ttl_ms != 0,
+          .call = request.call,
+          .thread = request.thread,
+          .mode = request.mode,
+          .places = request.places,
+          .since_ns = now_ns};
+}
+
+SessionId AsSession(std::int64_t id) {
+  return SessionId(static_cast<std::uint64_t>(id));
+}
+
+}  // namespace
+
+bool FitsBeside(const Ticket& ticket, const Ticket& holder, std::size_t holders) {
+  if (ticket.mode != holder.mode || ticket.mode == LockMode::kExclusive) return false;
+  return ticket.mode == LockMode::kShared || holders < ticket.places + (QUORATE_BUG(lock_one_place_more) ? 1 : 0);
+}
+
+Locks::Locks(Tables& tables, store::Timeline& timeline, Sessions& sessions, const LockLimits& limits)
+    : timeline_(timeline),
+      sessions_(sessions),
+      limits_(limits),
+      forgotten_row_(tables),
+      lock_rows_(tables),
+      call_rows_(tables),
+      ticket_rows_(tables) {
+  Load();
+}
+
+void Locks::Load() {
+  forgotten_row_.Load([this](std::string_view, Revision token) {
+    forgotten_ = token;
+    return token > 0;
+  });
+  lock_rows_.Load([this](std::string_view name, Revision newest) {
+    const auto lock = locks_.try_emplace(std::string(name)).first;
+    lock->second.newest = newest;
+    return newest > 0 && newest <= timeline_.revision() && free_.emplace(newest, lock).second;
+  });
+  call_rows_.Load([this](std::string_view session, UsedCalls used) {
+    return calls_.emplace(static_cast<std::int64_t>(Reader(session).GetOrdered64()), std::move(used)).second;
+  });
+  ticket_rows_.Load([this](std::string_view id, Ticket read) {
+    read.id = Reader(id).GetOrdered64();
+    const Lock* lock = FindLock(read.lock);
+    if (lock == nullptr || !sessions_.Exists(read.session) || std::cmp_greater(read.id, timeline_.revision()))
+      return false;
+    if (read.token == 0 ? lock->holders.empty() : !Fits(read, *lock)) return false;
+    if (QUORATE_BUG(lock_granted_again_after_snapshot) && std::exchange(read.token, 0) != 0)
+      unsettled_.insert(read.lock);
+    free_.erase(lock->newest);
+    const auto [kept, fresh] = tickets_.emplace(read.id, read);
+    if (fresh) Index(kept->second);
+    return fresh;
+  });
+}
+
+// ---- changes
+
+Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string& user, std::uint64_t now_ns) {
+  Ticket asked = MakeTicket(request, user, now_ns);
+  const Lock* lock = FindLock(asked.lock);
+  const bool overtakes = QUORATE_BUG(lock_reader_overtakes_writer) && asked.mode == LockMode::kShared;
+  const bool at_once = lock == nullptr || ((lock->waiters.empty() || overtakes) && Fits(asked, *lock));
+  if (!asked.own_session && !sessions_.Exists(asked.session)) return errors::SessionNotFound(AsSession(asked.session));
+  RETURN_IF_ERROR(CheckRoom(asked, lock));
+  if (!at_once && request.no_wait) {
+    UseCall(asked.session, asked.call);  // or a copy that comes late would be granted to who has heard "no"
+    return TicketState{errors::LockBusy(ticket(*lock->holders.begin())), {}};
+  }
+  if (asked.own_session) RETURN_IF_ERROR(sessions_.Open({AsSession(asked.session), request.ttl_ms}, now_ns).status());
+  UseCall(asked.session, asked.call);
+  // A revision, so that a restore raises it; and not the token's, or who mixes the two up would get by until it waits.
+  const TicketId id = asked.id = static_cast<TicketId>(timeline_.TakeRevision());
+  if (at_once) {
+    asked.token = NextToken(asked.lock);
+  } else if (request.wait_ms != 0) {
+    asked.wait_until_ns = now_ns + std::min(request.wait_ms, kWaitMsMax) * kMillisecondNs;
+  }
+  ticket_rows_.Put(OrderedNumber(asked.id), nullptr, asked);
+  const Ticket& kept = tickets_.emplace_hint(tickets_.end(), id, std::move(asked))->second;
+  Index(kept);
+  return TicketState{{}, Info(kept, now_ns)};
+}
+
+Status Locks::CheckRoom(const Ticket& asked, const Lock* lock) const {
+  if (tickets_.size() >= limits_.tickets) return errors::LockLimit(limits_.tickets, "holders and waiters of all locks");
+  if (lock == nullptr) return {};
+  if (lock->waiters.size() >= limits_.waiters) {
+    return errors::LockLimit(limits_.waiters, "waiters for lock " + QuoteName(asked.lock));
+  }
+  if (asked.mode != LockMode::kSemaphore || lock->semaphore_tickets == 0 || lock->places == asked.places) return {};
+  return Status::InvalidArgument("quorate: semaphore " + QuoteName(asked.lock) + " is in use with " +
+                                 std::to_string(lock->places) + " places, not " + std::to_string(asked.places));
+}
+
+bool Locks::Fits(const Ticket& asked, const Lock& lock) const {
+  return lock.holders.empty() || FitsBeside(asked, ticket(*lock.holders.begin()), lock.holders.size());
+}
+
+void Locks::End(TicketId id, Status why) {
+  const auto node = tickets_.extract(id);
+  const Ticket& ended = node.mapped();
+  Unindex(ended);
+  ticket_rows_.Erase(OrderedNumber(id), ended);
+  unsettled_.insert(ended.lock);
+  notices_.push_back({id, ended.lock, std::move(why)});
+  // One that its client has put to other uses lives out its TTL.
+  const bool idle = ended.own_session && sessions_.KeyCount(ended.session) == 0 && OfSession(ended.session).empty();
+  if (idle && sessions_.Close({AsSession(ended.session)}).ok()) OnSessionEnded(ended.session);
+}
+
+std::size_t Locks::EndLateWaits(std::uint64_t now_ns) {
+  std::size_t ended = 0;
+  for (; ended < kEndedWaitsMax && WaitIsOver(now_ns); ++ended) {
+    const Ticket& waiter = ticket(limited_.begin()->second);
+    End(waiter.id, errors::WaitTimedOut(waiter));
+  }
+  return ended;
+}
+
+void Locks::OnSessionEnded(std::int64_t session) {
+  for (const Ticket* one : OfSession(session)) {
+    if (QUORATE_BUG(lock_waiter_outlives_session) && one->token == 0 && !one->own_session) continue;
+    End(one->id, errors::TicketEnded(one->lock, "its session is over"));
+  }
+  if (const auto used = calls_.extract(session))
+    call_rows_.Erase(OrderedNumber(AsSession(session).value), used.mapped());
+}
+
+void Locks::UseCall(std::int64_t session, std::uint64_t call) {
+  if (call == 0 || !sessions_.Exists(session) || IsUsed(session, call)) return;
+  const auto [used, fresh] = calls_.try_emplace(session);
+  const UsedCalls before = used->second;
+  used->second.Add(call);
+  call_rows_.Put(OrderedNumber(AsSession(session).value), fresh ? nullptr : &before, used->second);
+}
+
+std::vector<LockNotice> Locks::Grant(std::uint64_t now_ns) {
+  while (!unsettled_.empty()) {
+    const auto lock = locks_.find(*unsettled_.begin());
+    GrantWaiters(lock->first, now_ns);
+    if (lock->second.holders.empty()) free_.emplace(lock->second.newest, lock);
+    unsettled_.erase(lock->first);
+  }
+  ForgetFreeLocks();
+  return std::exchange(notices_, {});
+}
+
+void Locks::GrantWaiters(const std::string& name, std::uint64_t now_ns) {
+  const Lock& lock = locks_.at(name);
+  Revision token = QUORATE_BUG(lock_token_used_twice) ? lock.newest : 0;
+  while (!lock.waiters.empty() && Fits(ticket(*lock.waiters.begin()), lock)) {
+    Ticket& next = tickets_.at(*lock.waiters.begin());
+    if (Status late = WhyNotToGrant(next, now_ns); !late.ok()) {
+      End(next.id, std::move(late));
+      continue;
+    }
+    // Places share no token: that of one which has ended would go on writing.
+    if (token == 0 || next.mode == LockMode::kSemaphore) token = NextToken(name);
+    const Ticket before = next;
+    Unindex(next);
+    next.token = token;
+    next.since_ns = now_ns;
+    next.wait_until_ns = 0;
+    Index(next);
+    ticket_rows_.Put(OrderedNumber(next.id), &before, next);
+    if (next.own_session) sessions_.Prolong(next.session, now_ns);
+    notices_.push_back({next.id, name, {}});
+  }
+}
+
+// The leader's timer comes up to a tick later.
+Status Locks::WhyNotToGrant(const Ticket& waiter, std::uint64_t now_ns) const {
+  if (waiter.wait_until_ns != 0 && waiter.wait_until_ns <= now_ns) return errors::WaitTimedOut(waiter);
+  return sessions_.IsOverdue(waiter.session, now_ns) ? errors::TicketEnded(waiter.lock, "its session is over")
+                                                     : Status();
+}
+
+Revision Locks::NextToken(const std::string& name) {
+  Lock& lock = locks_[name];
+  const Revision before = std::exchange(lock.newest, timeline_.TakeRevision());
+  lock_rows_.Put(name, before == 0 ? nullptr : &before, lock.newest);
+  free_.erase(before);
+  return lock.newest;
+}
+
+void Locks::Index(const Ticket& ticket) {
+  Lock& lock = locks_.at(ticket.lock);
+  if (ticket.mode == LockMode::kSemaphore) {
+    ++lock.semaphore_tickets;
+    lock.places = ticket.places;
+  }
+  by_session_.insert({ticket.session, ticket.call, ticket.id});
+  if (ticket.token != 0) {
+    lock.holders.insert(ticket.id);
+    holding_.insert({ticket.token, ticket.id});
+    return;
+  }
+  lock.waiters.insert(ticket.id);
+  waiting_.insert({ThreadOf(ticket), ticket.id});
+  if (ticket.wait_until_ns != 0) limited_.insert({ticket.wait_until_ns, ticket.id});
+}
+
+void Locks::Unindex(const Ticket& ticket) {
+  Lock& lock = locks_.at(ticket.lock);
+  if (ticket.mode == LockMode::kSemaphore) --lock.semaphore_tickets;
+  by_session_.erase({ticket.session, ticket.call, ticket.id});
+  lock.holders.erase(ticket.id);
+  holding_.erase({ticket.token, ticket.id});
+  lock.waiters.erase(ticket.id);
+  waiting_.erase({ThreadOf(ticket), ticket.id});
+  limited_.erase({ticket.wait_until_ns, ticket.id});
+}
+
+void Locks::ForgetFreeLocks() {
+  for (; free_.size() > limits_.free_locks; free_.erase(free_.begin())) {
+    const auto [newest, lock] = *free_.begin();
+    lock_rows_.Erase(lock->first, newest);
+    locks_.erase(lock);
+    if (newest < forgotten_) continue;
+    forgotten_row_.Put({}, forgotten_ == 0 ? nullptr : &forgotten_, newest);
+    forgotten_ = newest;
+  }
+}
+
+// ---- reads
+
+bool Locks::IsUsed(std::int64_t session, std::uint64_t call) const {
+  const auto used = calls_.find(session);
+  return used != calls_.end() && used->second.Has(call);
+}
+
+const Ticket* Locks::Find(TicketId id) const {
+  const auto found = tickets_.find(id);
+  return found == tickets_.end() ? nullptr : &found->second;
+}
+
+const Ticket* Locks::FindCall(std::int64_t session, std::uint64_t call) const {
+  const auto found = by_session_.lower_bound({session, call, 0});
+  if (call == 0 || found == by_session_.end()) return nullptr;
+  const auto& [its_session, its_call, id] = *found;
+  return its_session == session && its_call == call ? &ticket(id) : nullptr;
+}
+
+const Ticket* Locks::FindHolder(Revision token) const {
+  const auto found = holding_.lower_bound({token, 0});
+  return found != holding_.end() && found->first == token ? &ticket(found->second) : nullptr;
+}
+
+const Locks::Lock* Locks::FindLock(std::string_view name) const {
+  const auto found = locks_.find(name);
+  return found == locks_.end() ? nullptr : &found->second;
+}
+
+const Ticket* Locks::NewestHolder(std::string_view name) const {
+  const Lock* lock = FindLock(name);
+  return lock == nullptr || lock->holders.empty() ? nullptr : &ticket(*lock->holders.rbegin());
+}
+
+Revision Locks::NewestToken(std::string_view name) const {
+  const Lock* lock = FindLock(name);
+  return lock == nullptr ? forgotten_ : lock->newest;
+}
+
+std::vector<const Ticket*> Locks::OfSession(std::int64_t session) const {
+  std::vector<const Ticket*> found;
+  for (auto it = by_session_.lower_bound({session, 0, 0}); it != by_session_.end() && std::get<0>(*it) == session;
+       ++it) {
+    found.push_back(&ticket(std::get<2>(*it)));
+  }
+  return found;
+}
+
+TicketInfo Locks::Info(const Ticket& ticket, std::uint64_t now_ns) const {
+  const auto ms_between = [](std::uint64_t from, std::uint64_t to) {
+    return to > from ? (to - from) / kMillisecondNs : 0;
+  };
+  const SessionRecord& session = sessions_.record(ticket.session);
+  const std::uint64_t wait_left_ms = std::max<std::uint64_t>(ms_between(now_ns, ticket.wait_until_ns), 1);
+  return {ticket, ms_between(ticket.since_ns, now_ns), session.ttl_ms, ms_between(now_ns, session.deadline_ns),
+          ticket.wait_until_ns == 0 ? 0 : wait_left_ms};
+}
+
+}  // namespace quorate::coord

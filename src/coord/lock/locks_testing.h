@@ -1,0 +1,90 @@
+// For the tests of this folder: a machine that knows locks, with leases 1 to 9 of ten seconds.
+#pragma once
+
+#include <gmock/gmock.h>
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "coord/errors.h"
+#include "coord/machine_test_util.h"
+
+namespace quorate::coord {
+
+class LockFixture : public testing::Test {
+ protected:
+  explicit LockFixture(const LockLimits& limits = {}) : m_(OptionsWith(limits)) {
+    m_.check_hash = true;
+    m_.Apply(RaiseFeatureLevel{kLocksLevel, {}});
+    for (std::int64_t lease = 1; lease <= 9; ++lease) m_.Apply(LeaseGrantRequest{lease, 10});
+  }
+  static MachineOptions OptionsWith(const LockLimits& limits) {
+    MachineOptions options;
+    options.locks = limits;
+    return options;
+  }
+
+  CommandOutcome Do(CommandBody body, Envelope envelope = {}) {
+    envelope.cluster_time_ns = m_.time_ns;
+    envelope.principal = user_;
+    envelope.auth_revision = m_->auth().revision();
+    CommandOutcome outcome = m_.ApplyEncoded(Bytes(EncodeCommand({envelope, std::move(body)}, kLocksLevel)));
+    m_->locks().Pump();
+    return outcome;
+  }
+  Reason Refusal(CommandBody body, Envelope envelope = {}) {
+    return ReasonOf(Do(std::move(body), std::move(envelope)).status);
+  }
+  static AcquireLock Wish(std::string lock, std::int64_t session, LockMode mode = LockMode::kExclusive) {
+    return {.lock = std::move(lock),
+            .owner = Numbered("o", session),
+            .session = session,
+            .mode = mode,
+            .places = mode == LockMode::kSemaphore ? 2U : 0U};
+  }
+  TicketState Ask(const AcquireLock& acquire) {
+    const CommandOutcome outcome = Do(acquire);
+    return outcome.status.ok() ? std::get<TicketState>(outcome.body) : TicketState{outcome.status, {}};
+  }
+  Ticket Take(std::string lock, std::int64_t session, LockMode mode = LockMode::kExclusive) {
+    const TicketState state = Ask(Wish(std::move(lock), session, mode));
+    EXPECT_EQ(state.ended.message(), "");
+    return state.ticket;
+  }
+  static TicketName NameOf(const Ticket& ticket) { return {ticket.lock, ticket.session, ticket.id}; }
+  bool Release(const Ticket& ticket) { return std::get<LocksChanged>(Do(ReleaseLock{NameOf(ticket)}).body).count == 1; }
+
+  LockList List(std::string lock = {}) {
+    return *m_->locks().List(ServerIdentity(), {std::move(lock), "", "", 99, 99, true});
+  }
+  // The sessions that hold, a bar, those that wait.
+  std::string Line(const std::string& lock) {
+    const LockInfo info = List(lock).locks.at(0);
+    std::string line;
+    for (const Ticket& ticket : info.holders) line += std::to_string(ticket.session);
+    line += '|';
+    for (const Ticket& ticket : info.waiters) line += std::to_string(ticket.session);
+    return line;
+  }
+  // Of a ticket that was granted or has ended.
+  TicketState NewsOf(const Ticket& ticket) {
+    std::optional<Result<TicketState>> told;
+    m_->locks().Await(ServerIdentity(), {ticket.lock, ticket.id, true}, [&told](const auto& news) { told = news; });
+    m_->locks().Stop({ticket.id});
+    return told->ok() ? **told : TicketState{told->status(), {}};
+  }
+  // What a leader does by itself in a second.
+  void Lead() {
+    consensus::Leadership leadership;
+    leadership.role = consensus::Role::kLeader;
+    m_->OnLeadership(leadership, m_.time_ns);
+    m_.time_ns += kSecond;
+    for (Command& command : m_->Due(m_.time_ns)) Do(std::move(command.body));
+  }
+
+  MachineHarness m_;
+  std::string user_;
+};
+
+}  // namespace quorate::coord

@@ -1,0 +1,166 @@
+#include "coord/lock/reader.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+
+#include "base/bug.h"
+#include "coord/lock/texts.h"
+#include "coord/state.h"
+
+namespace quorate::coord {
+namespace {
+
+constexpr std::size_t kEndsKept = 4'096;
+constexpr std::size_t kListedItemsMax = 2'000;  // tickets and guards, after which a page takes no further lock
+
+}  // namespace
+
+// ---- news
+
+void LockReader::Rebase(const State& state) {
+  state_ = &state;
+  if (QUORATE_BUG(lock_notice_lost_in_snapshot)) return;
+  for (const auto& [key, listener] : listeners_) {
+    if (changed_.empty() || changed_.back() != key.first) changed_.push_back(key.first);
+  }
+}
+
+void LockReader::OnNotice(LockNotice notice) {
+  const TicketId ticket = notice.ticket;
+  const auto listener = listeners_.lower_bound({ticket, 0});
+  if (listener != listeners_.end() && listener->first.first == ticket) changed_.push_back(ticket);
+  if (notice.ended.ok()) return;
+  ends_.emplace(ticket, std::move(notice));
+  ends_in_order_.push_back(ticket);
+  if (changed_.empty()) ForgetOldEnds();
+}
+
+void LockReader::Pump() {
+  if (changed_.empty()) return;
+  std::vector<std::pair<Told, TicketState>> due;  // who is told may ask again at once
+  for (const TicketId ticket : std::exchange(changed_, {})) {
+    for (auto it = listeners_.lower_bound({ticket, 0}); it != listeners_.end() && it->first.first == ticket;) {
+      std::optional<TicketState> news = News(it->second.query);
+      if (!news) {
+        ++it;
+        continue;
+      }
+      due.emplace_back(std::move(it->second.told), *std::move(news));
+      it = listeners_.erase(it);
+    }
+  }
+  ForgetOldEnds();
+  for (auto& [told, news] : due) told(std::move(news));
+}
+
+void LockReader::ForgetOldEnds() {
+  for (; ends_in_order_.size() > kEndsKept; ends_in_order_.pop_front()) ends_.erase(ends_in_order_.front());
+}
+
+std::optional<TicketState> LockReader::News(const AwaitTicket& query) const {
+  const Ticket* ticket = state_->locks.Find(query.ticket);
+  if (ticket == nullptr) {
+    const auto end = ends_.find(query.ticket);
+    const bool known = end != ends_.end() && end->second.lock == query.lock;
+    return TicketState{known ? end->second.ended : errors::TicketUnknown(query.lock), {}};
+  }
+  if (!query.or_grant || ticket->token == 0) return std::nullopt;
+  return TicketState{{}, state_->locks.Info(*ticket, state_->cluster_time.known())};
+}
+
+void LockReader::Await(const Identity& who, AwaitTicket query, Told told) {
+  if (const Status may = state_->access.CheckSeesLock(who, query.lock); !may.ok()) return told(may);
+  const Ticket* ticket = state_->locks.Find(query.ticket);
+  if (ticket != nullptr && ticket->lock != query.lock) return told(errors::TicketOfAnother(*ticket));
+  if (std::optional<TicketState> news = News(query)) return told(*std::move(news));
+  const std::pair key(query.ticket, query.listener);
+  listeners_.emplace(key, Listener{std::move(query), std::move(told)});
+}
+
+void LockReader::Stop(const StopAwaiting& stop) {
+  const auto listener = listeners_.extract(std::pair(stop.ticket, stop.listener));
+  if (listener) listener.mapped().told(Status(StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"));
+}
+
+// ---- tokens and lists
+
+std::size_t LockReader::holders() const {
+  return state_->locks.holding().size();
+}
+std::size_t LockReader::waiters() const {
+  return state_->locks.waiting().size();
+}
+
+Result<TokenInfo> LockReader::Check(const Identity& who, const TokenQuery& query) const {
+  RETURN_IF_ERROR(CheckLockName(query.lock));
+  RETURN_IF_ERROR(state_->access.CheckSeesLock(who, query.lock));
+  const Ticket* holder = state_->locks.FindHolder(query.token);
+  const bool holds = holder != nullptr && holder->lock == query.lock;
+  return TokenInfo{holds, holds && holder->mode != LockMode::kShared, state_->locks.NewestToken(query.lock)};
+}
+
+Result<LockList> LockReader::List(const Identity& who, const LocksQuery& query) const {
+  const Access& access = state_->access;
+  RETURN_IF_ERROR(access.CheckUser(who));
+  LockList list;
+  if (query.lock.empty()) {
+    ListPage(who, query, &list);
+  } else {
+    RETURN_IF_ERROR(CheckLockName(query.lock));
+    RETURN_IF_ERROR(access.CheckSeesLock(who, query.lock));
+    list.locks.push_back(Show(query.lock, query.tickets_max));
+  }
+  if (!query.incidents) return list;
+  for (const auto& [number, incident] : state_->incidents.all()) {
+    const bool asked = query.lock.empty() ? incident.lock.starts_with(query.prefix) : incident.lock == query.lock;
+    if (asked && access.CheckSeesLock(who, incident.lock).ok()) list.incidents.push_back(incident);
+  }
+  return list;
+}
+
+void LockReader::ListPage(const Identity& who, const LocksQuery& query, LockList* list) const {
+  const std::string from = std::max(query.prefix, query.after + '\0');
+  std::set<std::string_view> names;
+  const auto gather = [&](const auto& by_name, const auto& in_use) {
+    std::size_t taken = 0;  // one more than a page tells that there are more
+    for (auto it = by_name.lower_bound(from); it != by_name.end() && taken <= query.locks_max; ++it) {
+      if (!it->first.starts_with(query.prefix)) break;
+      if (!in_use(it->second) || !state_->access.CheckSeesLock(who, it->first).ok()) continue;
+      names.insert(it->first);
+      ++taken;
+    }
+  };
+  gather(state_->locks.all(), [](const Locks::Lock& lock) { return !lock.holders.empty(); });
+  gather(state_->guards.prefixes_by_lock(), [](const auto&) { return true; });
+  std::size_t items = 0;
+  for (const std::string_view name : names) {
+    list->more = list->locks.size() == query.locks_max || items >= kListedItemsMax;
+    if (list->more) return;
+    const LockInfo& shown = list->locks.emplace_back(Show(name, query.tickets_max));
+    items += shown.holders.size() + shown.waiters.size() + shown.guards.size();
+  }
+}
+
+LockInfo LockReader::Show(std::string_view name, std::size_t tickets_max) const {
+  const Locks& locks = state_->locks;
+  LockInfo info;
+  info.name = name;
+  info.newest = locks.NewestToken(name);
+  const Guards::Index& guards = state_->guards.prefixes_by_lock();
+  if (const auto own = guards.find(name); own != guards.end())
+    info.guards.assign(own->second.begin(), own->second.end());
+  const auto show = [&](const absl::btree_set<TicketId>& ids, std::vector<TicketInfo>* shown) {
+    for (auto id = ids.begin(); id != ids.end() && shown->size() < tickets_max; ++id) {
+      shown->push_back(locks.Info(locks.ticket(*id), state_->cluster_time.known()));
+    }
+    return ids.size();
+  };
+  if (const Locks::Lock* lock = locks.FindLock(name)) {
+    info.holder_count = show(lock->holders, &info.holders);
+    info.waiter_count = show(lock->waiters, &info.waiters);
+  }
+  return info;
+}
+
+}  // namespace quorate::coord

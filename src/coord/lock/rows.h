@@ -1,0 +1,106 @@
+// The rows of table kLock (docs/disk-format.md). A key's first byte says what the row is; a value is a format version
+// and fields, as coord/fields.h writes them.
+//
+// For coord/lock/, and for restores. Thread rule: that of the tables. These bytes are on disk.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+#include "coord/fields.h"
+#include "coord/lock/types.h"
+#include "coord/lock/used_calls.h"
+#include "coord/tables.h"
+
+namespace quorate::coord {
+
+enum class LockRow : char {
+  kForgotten = 'f',  // -> no token of a lock without a row is higher
+  kGuard = 'g',      // the Guard's fields -> Guard
+  kIncident = 'i',   // number -> LockIncident
+  kLock = 'l',       // name -> its newest token
+  kCalls = 's',      // session -> UsedCalls
+  kTicket = 't',     // id -> Ticket
+};
+
+struct Guard {
+  std::string prefix, lock;
+  auto operator<=>(const Guard&) const = default;
+};
+
+template <>
+inline constexpr auto kFields<Guard> = std::tuple(&Guard::prefix, &Guard::lock);
+template <>
+inline constexpr auto kFields<LockIncident> =
+    std::tuple(&LockIncident::kind, &LockIncident::lock, &LockIncident::what, &LockIncident::who, &LockIncident::why,
+               &LockIncident::user, &LockIncident::wall_time_ns);
+template <>
+inline constexpr auto kFields<UsedCalls::Run> = std::tuple(&UsedCalls::Run::first, &UsedCalls::Run::last);
+template <>
+inline constexpr auto kFields<UsedCalls> = std::tuple(&UsedCalls::runs);
+template <>
+inline constexpr auto kFields<Ticket> = std::tuple(
+    &Ticket::lock, &Ticket::owner, &Ticket::user, &Ticket::session, &Ticket::own_session, &Ticket::call,
+    &Ticket::thread, &Ticket::mode, &Ticket::places, &Ticket::since_ns, &Ticket::wait_until_ns, &Ticket::token);
+
+inline constexpr std::uint8_t kLockRowVersion = 1;
+
+template <class Value>
+std::string EncodeLockRow(const Value& value) {
+  Writer out;
+  out.Put8(kLockRowVersion);
+  EncodeField(value, &out);
+  return std::move(out).Take();
+}
+template <class Value>
+std::optional<Value> DecodeLockRow(std::string_view row) {
+  const Bytes memory = Bytes::Copy(row);
+  BodyReader in(memory);
+  const bool known = in.Get8() == kLockRowVersion;
+  Value value{};
+  DecodeField(&in, &value);
+  return known && in.Done() ? std::optional(std::move(value)) : std::nullopt;
+}
+
+// As the rest of a key.
+inline std::string OrderedNumber(std::uint64_t number) {
+  Writer out;
+  out.PutOrdered64(number);
+  return std::move(out).Take();
+}
+
+// The rows of one kind, each by the rest of its key.
+template <LockRow kRow, class Value>
+class LockRows {
+ public:
+  explicit LockRows(Tables& tables) : tables_(tables) {}
+
+  // take(rest, value) says whether the row makes sense.
+  template <class Take>
+  void Load(Take take) {
+    tables_.Scan(store::Table::kLock, [&](std::string_view key, std::string_view row) {
+      if (!key.starts_with(static_cast<char>(kRow))) return;
+      std::optional<Value> value = DecodeLockRow<Value>(row);
+      if (!value || !take(key.substr(1), *std::move(value))) tables_.Damaged("the table of locks");
+    });
+  }
+  // `before`: what the row holds; null if there is none.
+  void Put(std::string_view rest, const Value* before, const Value& value) {
+    if (before == nullptr) return tables_.Insert(store::Table::kLock, Key(rest), Bytes(EncodeLockRow(value)));
+    tables_.Replace(store::Table::kLock, Key(rest), EncodeLockRow(*before), Bytes(EncodeLockRow(value)));
+  }
+  void Erase(std::string_view rest, const Value& before) {
+    tables_.Erase(store::Table::kLock, Key(rest), EncodeLockRow(before));
+  }
+
+ private:
+  static std::string Key(std::string_view rest) { return std::string(1, static_cast<char>(kRow)).append(rest); }
+
+  Tables& tables_;
+};
+
+}  // namespace quorate::coord
