@@ -175,11 +175,59 @@ std::vector<SeededBug> StoreBugs() {
   };
 }
 
+std::vector<SeededBug> LockBugs() {
+  return {
+      {"lock_token_used_twice",
+       "who is granted from the queue gets the token of the holder before",
+       "a token must come from a counter that never repeats",
+       {"model"}},
+      {"lock_granted_again_after_snapshot",
+       "a state that is read from its rows takes holders for waiters",
+       "what is derived from tables must be derived whole",
+       {"model", "state-hash", "revision"}},
+      {"lock_reader_overtakes_writer",
+       "a reader joins those who hold although a writer waits",
+       "readers that starve a writer",
+       {"model"}},
+      {"lock_one_place_more",
+       "a semaphore lets one more in than it has places",
+       "a bound that is off by one",
+       {"model"}},
+      {"lock_waiter_outlives_session", "a waiter whose session has ended is granted", "etcd issue 11456", {"model"}},
+      {"lock_repeat_granted_anew",
+       "an acquire that comes again after its release is granted again",
+       "a request that arrives twice must not be executed twice",
+       {"model"}},
+      {"lock_range_deletion_unchecked",
+       "of a deleted range only the first key is held against the guards",
+       "every door needs the token",
+       {"model"}},
+      {"lock_nested_write_unchecked",
+       "what a nested transaction writes is not held against the guards",
+       "every door needs the token",
+       {"model"}},
+      {"lock_revocation_unchecked",
+       "who revokes a lease deletes guarded keys without a token",
+       "every door needs the token",
+       {"model"}},
+      {"lock_free_lock_guards_nothing",
+       "without a holder everybody writes",
+       "a paused holder writes before the next one comes",
+       {"model"}},
+      {"lock_any_token_will_do", "an old token passes while somebody holds the lock", "the paused holder", {"model"}},
+      {"lock_reader_writes", "who shares a lock writes below its guards", "shared holders only read", {"model"}},
+      {"lock_notice_lost_in_snapshot",
+       "who waits at a member that installs a snapshot is never told",
+       "a lost wake-up",
+       {"accounts"}},
+  };
+}
+
 }  // namespace
 
 std::vector<SeededBug> SharedBugs() {
   std::vector<SeededBug> bugs = HostBugs();
-  for (auto* list : {&KeyspaceBugs, &StoreBugs}) {
+  for (auto* list : {&KeyspaceBugs, &StoreBugs, &LockBugs}) {
     for (SeededBug& bug : list()) bugs.push_back(std::move(bug));
   }
   return bugs;

@@ -67,6 +67,7 @@ class Monitor {
                 const std::vector<coord::WatchEvent>& events) {
     Report(model_.OnEvents(member, watch, next, revision, events));
   }
+  const Model& model() const { return model_.model(); }
   void CheckLeasesEnded() { Report(model_.CheckLeasesEnded()); }
   void OnLeadership(ReplicaId member, const consensus::Leadership& leadership);
   // The same, with the members in force on it.

@@ -17,6 +17,7 @@
 #include "sim/cluster.h"
 #include "sim/collections.h"
 #include "sim/draw.h"
+#include "sim/lock_clients.h"
 #include "sim/nemesis.h"
 #include "sim/session_clients.h"
 #include "sim/trace/recorder.h"
@@ -50,6 +51,7 @@ class Simulation {
         background_(options.seed, options.scenario, cluster_),
         collections_(options.seed, options.scenario, cluster_),
         sessions_(options.seed, options.scenario, cluster_),
+        locks_(options.seed, options.scenario, cluster_),
         churn_(options.seed, cluster_),
         nemesis_(DrawNemesis(options, random_), cluster_, churn_) {}
 
@@ -59,6 +61,7 @@ class Simulation {
     workload_.Start();
     background_.Start();
     sessions_.Start();
+    locks_.Start();
     collections_.Start();
     churn_.Start();
     nemesis_.Start();
@@ -101,6 +104,7 @@ class Simulation {
     good_asked_ = {GoodOperations(), workload_.history().size()};
     background_.Stop();
     sessions_.Stop();
+    locks_.Stop();
     collections_.Stop();
     // A newcomer may stay behind as long as clients write as fast as it reads.
     for (std::uint64_t turn = 0; turn < kRecoveryTurnsMax && churn_.busy(); ++turn) {
@@ -341,6 +345,7 @@ class Simulation {
   Background background_;
   Collections collections_;
   SessionClients sessions_;
+  LockClients locks_;
   Churn churn_;
   Nemesis nemesis_;
   std::pair<std::uint64_t, std::uint64_t> good_asked_;      // operations of the clients, until they stopped
