@@ -104,10 +104,13 @@ bool RequestHead::Add(std::string_view name, std::string_view value, std::size_t
 }
 
 std::optional<std::string> ServerCallImpl::metadata(std::string_view lower_case_name) const {
+  std::optional<std::string> all;
   for (const auto& [name, value] : metadata_) {
-    if (name == lower_case_name) return value;
+    if (name != lower_case_name) continue;
+    (all ? all->append(",") : all.emplace()).append(value);
+    if (!name.starts_with("quorate-")) break;  // ours are lists; of etcd's the first counts
   }
-  return std::nullopt;
+  return all;
 }
 
 std::string ServerCallImpl::peer() const {

@@ -2,9 +2,11 @@
 #include "base/codec.h"
 #include "coord/command.h"
 #include "etcd/rpc.pb.h"
+#include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/kv/convert.h"
 #include "fuzz/frontend.h"
 #include "net/grpc.h"
+#include "quorate/locks.pb.h"
 
 namespace quorate::fuzz {
 namespace {
@@ -45,7 +47,7 @@ void ReadRequest(std::string_view input) {
 
 class Call final : public net::ServerCall {
  public:
-  explicit Call(std::uint8_t caller) : caller_(caller) {}
+  explicit Call(std::uint8_t caller, std::string_view fences = {}) : caller_(caller), fences_(fences) {}
   void Send(std::string) override { CHECK(!finished_) << "a message after the trailers"; }
   void Finish(const Status&) override { CHECK(!std::exchange(finished_, true)) << "two ends"; }
   std::size_t queued_bytes() const override { return 0; }
@@ -53,6 +55,7 @@ class Call final : public net::ServerCall {
   void WhenRoom(net::AnswerSize, std::function<void()> start) override { start(); }
   void Reserve(std::size_t) override {}
   std::optional<std::string> metadata(std::string_view name) const override {
+    if (name.starts_with("quorate-") && !fences_.empty()) return std::string(fences_);
     if (name != "token" || caller_ == kNobody) return std::nullopt;
     return std::string(caller_ == kRoot ? Frontend::kRootToken : Frontend::kAnnToken);
   }
@@ -62,8 +65,15 @@ class Call final : public net::ServerCall {
 
  private:
   const std::uint8_t caller_;
+  const std::string_view fences_;
   bool finished_ = false;
 };
+
+void ReadFences(std::string_view text) {
+  coord::Envelope envelope;
+  const Status read = frontend::etcd::ReadFences(Call(kNobody, text), &envelope);
+  CHECK(!read.ok() || envelope.fences.empty() == text.empty()) << "a fence was passed over";
+}
 
 // Who calls, the number of the method, and the messages with their lengths; the last one ends what the client says.
 void ServeCall(std::string_view input) {
@@ -126,6 +136,14 @@ void AddCalls(std::vector<std::string>* seeds) {
   grant.set_name("anns");
   grant.mutable_perm()->set_key("b");
   seeds->push_back(CallSeed(kRoot, "RoleGrantPermission", {&grant}));
+  v1::AcquireRequest acquire;
+  acquire.set_name("a/lock");
+  acquire.set_ttl_ms(1'000);
+  seeds->push_back(CallSeed(kAnn, "Locks/Hold", {&acquire}));
+  acquire.clear_ttl_ms();
+  acquire.set_session(Frontend::kLease);
+  acquire.set_call(1);
+  seeds->push_back(CallSeed(kRoot, "Locks/Acquire", {&acquire}));
 }
 
 }  // namespace
@@ -155,6 +173,7 @@ std::vector<std::string> Seeds() {
                                  char{kTimeout} + std::string("100m"),      char{kRange} + range.SerializeAsString(),
                                  char{kPut} + put.SerializeAsString(),      char{kDelete} + remove.SerializeAsString(),
                                  char{kTxn} + txn.SerializeAsString()};
+  seeds.push_back(char{kText} + std::string("a%2Cb=3, 4"));
   AddCalls(&seeds);
   seeds.push_back(CallSeed(kAnn, "KV/Txn", {&txn}));
   seeds.push_back(CallSeed(kAnn, "KV/Range", {&range}));
@@ -169,6 +188,7 @@ void Run(std::string_view input) {
     case kFraming:
       return ReadFrames(rest);
     case kText:
+      ReadFences(rest);
       static_cast<void>(net::PercentDecode(rest));
       CHECK(net::PercentDecode(net::PercentEncode(rest)) == rest);
       return;

@@ -110,8 +110,8 @@ void AddAuth(MethodTable* table) {
 }
 
 template <auto open>
-constexpr StreamMethod kLock = [](Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&) {
-  return ((*services.locks).*open)(call);
+constexpr StreamMethod kRecipe = [](Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&) {
+  return ((*services.recipes).*open)(call);
 };
 
 template <auto open>
@@ -119,15 +119,15 @@ constexpr StreamMethod kStandard =
     [](Services&, net::ServerCall& call, const std::shared_ptr<CallAuth>&) { return open(call); };
 
 // Of other packages, by their whole names.
-void AddLocks(MethodTable* table) {
+void AddRecipes(MethodTable* table) {
   auto& methods = *table;
-  methods["v3lockpb.Lock/Lock"] = {.stream = kLock<&LockService::OpenLock>};
-  methods["v3lockpb.Lock/Unlock"] = {.stream = kLock<&LockService::OpenUnlock>};
-  methods["v3electionpb.Election/Campaign"] = {.stream = kLock<&LockService::OpenCampaign>};
-  methods["v3electionpb.Election/Proclaim"] = {.stream = kLock<&LockService::OpenProclaim>};
-  methods["v3electionpb.Election/Leader"] = {.stream = kLock<&LockService::OpenLeader>};
-  methods["v3electionpb.Election/Observe"] = {.stream = kLock<&LockService::OpenObserve>};
-  methods["v3electionpb.Election/Resign"] = {.stream = kLock<&LockService::OpenResign>};
+  methods["v3lockpb.Lock/Lock"] = {.stream = kRecipe<&LockService::OpenLock>};
+  methods["v3lockpb.Lock/Unlock"] = {.stream = kRecipe<&LockService::OpenUnlock>};
+  methods["v3electionpb.Election/Campaign"] = {.stream = kRecipe<&LockService::OpenCampaign>};
+  methods["v3electionpb.Election/Proclaim"] = {.stream = kRecipe<&LockService::OpenProclaim>};
+  methods["v3electionpb.Election/Leader"] = {.stream = kRecipe<&LockService::OpenLeader>};
+  methods["v3electionpb.Election/Observe"] = {.stream = kRecipe<&LockService::OpenObserve>};
+  methods["v3electionpb.Election/Resign"] = {.stream = kRecipe<&LockService::OpenResign>};
 }
 
 template <auto open>
@@ -143,6 +143,25 @@ void AddTransactions(MethodTable* table) {
   methods["quorate.v1.Transactions/Get"] = {.stream = kTransactions<&TransactionsService::OpenGet>};
   methods["quorate.v1.Transactions/List"] = {.stream = kTransactions<&TransactionsService::OpenList>};
   methods["quorate.v1.Transactions/Resolve"] = {.stream = kTransactions<&TransactionsService::OpenResolve>};
+}
+
+template <auto open>
+constexpr StreamMethod kOfTicket = [](Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>& who) {
+  return (services.locks.*open)(call, who);
+};
+
+void AddLocks(MethodTable* table) {
+  auto& methods = *table;
+  methods["quorate.v1.Locks/Acquire"] = {.stream = kOfTicket<&LocksService::OpenAcquire>};
+  methods["quorate.v1.Locks/Hold"] = {.stream = kOfTicket<&LocksService::OpenHold>};
+  methods["quorate.v1.Locks/AwaitEnd"] = {.stream = kOfTicket<&LocksService::OpenAwaitEnd>};
+  methods["quorate.v1.Locks/Renew"] = {.unary = kUnary<&Services::locks, &LocksService::Renew>};
+  methods["quorate.v1.Locks/Release"] = {.unary = kUnary<&Services::locks, &LocksService::Release>};
+  methods["quorate.v1.Locks/Check"] = {.unary = kUnary<&Services::locks, &LocksService::Check>};
+  methods["quorate.v1.Locks/Guard"] = {.unary = kUnary<&Services::locks, &LocksService::Guard>};
+  methods["quorate.v1.Locks/Unguard"] = {.unary = kUnary<&Services::locks, &LocksService::Unguard>};
+  methods["quorate.v1.Locks/Break"] = {.unary = kUnary<&Services::locks, &LocksService::Break>};
+  methods["quorate.v1.Locks/List"] = {.unary = kUnary<&Services::locks, &LocksService::List>};
 }
 
 void AddStandard(MethodTable* table) {
@@ -169,6 +188,7 @@ const MethodTable& Table() {
     auto* methods = new MethodTable();
     AddKeyspace(methods);
     AddOperations(methods);
+    AddRecipes(methods);
     AddLocks(methods);
     AddTransactions(methods);
     AddStandard(methods);
@@ -214,7 +234,7 @@ EtcdFrontend::EtcdFrontend(coord::Backend& backend, env::Executor& executor, env
       gateway_(std::make_unique<Gateway>(
           executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); })) {
   const OpenCall open = [this](std::string_view path, net::ServerCall& call) { return Open(path, call); };
-  services_->locks = std::make_unique<LockService>(executor, open);
+  services_->recipes = std::make_unique<LockService>(executor, open);
   services_->transactions = std::make_unique<TransactionsService>(executor, random, open);
 }
 
@@ -244,7 +264,8 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::OpenAsServer(std::string_view pa
 }
 
 bool EtcdFrontend::HasService(std::string_view service) const {
-  constexpr std::array<std::string_view, 7> kOthers = {"quoratepb.Cluster",
+  constexpr std::array<std::string_view, 8> kOthers = {"quoratepb.Cluster",
+                                                       "quorate.v1.Locks",
                                                        "quorate.v1.Transactions",
                                                        "v3lockpb.Lock",
                                                        "v3electionpb.Election",

@@ -13,6 +13,7 @@
 #include "frontend/etcd/http/http_endpoints.h"
 #include "frontend/etcd/kv/kv_service.h"
 #include "frontend/etcd/lease/lease_service.h"
+#include "frontend/etcd/locks/locks_service.h"
 #include "frontend/etcd/recipes/lock_service.h"
 #include "frontend/etcd/transactions/transactions_service.h"
 #include "frontend/etcd/watch/watch_service.h"
@@ -34,11 +35,12 @@ struct Services {
   KvService kv{wiring, *steps};
   LeaseService lease{wiring, leader_monitor};
   WatchService watch{wiring, leader_monitor};
+  LocksService locks{wiring, leader_monitor};
   ClusterService cluster{wiring};
   MaintenanceService maintenance{wiring};
   HttpEndpoints http{wiring};
   // Set by EtcdFrontend, through which they call the others.
-  std::unique_ptr<LockService> locks;
+  std::unique_ptr<LockService> recipes;
   std::unique_ptr<TransactionsService> transactions;
 };
 

@@ -32,6 +32,8 @@ constexpr const char* kServices[] = {"etcdserverpb.Auth",
                                      "grpc.health.v1.Health",
                                      "grpc.reflection.v1.ServerReflection",
                                      "grpc.reflection.v1alpha.ServerReflection",
+                                     "quorate.v1.Locks",
+                                     "quorate.v1.Transactions",
                                      "quoratepb.Cluster",
                                      "v3electionpb.Election",
                                      "v3lockpb.Lock"};

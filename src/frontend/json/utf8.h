@@ -1,4 +1,4 @@
-// UTF-8 a character at a time. Used within json/. Thread rule: plain functions.
+// UTF-8 a character at a time. Used within frontend/. Thread rule: plain functions.
 #pragma once
 
 #include <cstddef>

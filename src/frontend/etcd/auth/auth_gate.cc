@@ -31,6 +31,17 @@ void AddKeyspace(Rules* rules) {
   }
 }
 
+void AddLockRules(Rules* rules) {
+  for (const std::string_view path :
+       {"/quorate.v1.Locks/Acquire", "/quorate.v1.Locks/Hold", "/quorate.v1.Locks/AwaitEnd", "/quorate.v1.Locks/Renew",
+        "/quorate.v1.Locks/Release", "/quorate.v1.Locks/Check", "/quorate.v1.Locks/Guard",
+        "/quorate.v1.Locks/Unguard"}) {
+    (*rules)[path] = Rule::kKeys;
+  }
+  (*rules)["/quorate.v1.Locks/List"] = Rule::kUser;
+  (*rules)["/quorate.v1.Locks/Break"] = Rule::kAdmin;
+}
+
 void AddOperations(Rules* rules) {
   for (const std::string_view path : {"/etcdserverpb.KV/Compact",
                                       "/etcdserverpb.Cluster/MemberAdd",
@@ -80,6 +91,7 @@ Rule RuleOf(std::string_view path) {
   static const Rules& rules = *[] {
     auto* all = new Rules();
     AddKeyspace(all);
+    AddLockRules(all);
     AddOperations(all);
     return all;
   }();

@@ -47,6 +47,11 @@ class AuthMatrixTest : public AuthFixture {
     for (const char* path : {"/v3electionpb.Election/Proclaim", "/v3electionpb.Election/Resign"}) {
       examples_[path] = std::string("\x0a\x06\x0a\x01k\x12\x01k", 8);  // of leader {name, key}
     }
+    const std::string locks = "/quorate.v1.Locks/", name = "\x0a\x01k";
+    for (const char* path : {"Acquire", "Hold"}) examples_[locks + path] = name + "\x30\x64";  // a TTL
+    for (const char* path : {"Guard", "Unguard"}) examples_[locks + path] = name + "\x12\x01p";
+    for (const char* path : {"Renew", "Release", "AwaitEnd", "Check"})
+      examples_[locks + path] = name + "\x10\x01\x18\x01";
     examples_["/quorate.v1.Transactions/Begin"] = examples_["/quorate.v1.Transactions/List"] = "";
     for (const char* path : {"Decide", "Abort", "Get"}) {  // an id is the first field of each
       examples_[std::string("/quorate.v1.Transactions/") + path] =

@@ -2,20 +2,23 @@
 
 #include <google/protobuf/message_lite.h>
 
+#include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/errors.h"
 
 namespace quorate::frontend::etcd {
 
-Caller::Caller(const net::ServerCall& call)
-    : token_(call.metadata("token")),
-      authorization_(call.metadata("authorization")),
-      certificate_name_(call.certificate_name()),
-      peer_(call.peer()) {}
+Caller::Caller(const net::ServerCall& call) : certificate_name_(call.certificate_name()), peer_(call.peer()) {
+  const auto keep = [&](std::string_view name) {
+    if (std::optional<std::string> value = call.metadata(name)) metadata_.emplace_back(name, *std::move(value));
+  };
+  keep("token");
+  keep("authorization");
+  for (const std::string_view name : kFenceMetadata) keep(name);
+}
 
 std::optional<std::string> Caller::metadata(std::string_view lower_case_name) const {
-  if (lower_case_name == "token") return token_;
-  if (lower_case_name == "authorization") return authorization_;
-  return std::nullopt;
+  const std::string* value = net::FindHeader(metadata_, lower_case_name);
+  return value == nullptr ? std::nullopt : std::optional(*value);
 }
 
 LocalCall::LocalCall(env::Executor& executor, const OpenCall& open, std::shared_ptr<const Caller> caller,

@@ -37,8 +37,7 @@ class Caller {
   const std::string& peer() const { return peer_; }
 
  private:
-  std::optional<std::string> token_;
-  std::optional<std::string> authorization_;
+  net::HttpHeaders metadata_;
   std::string certificate_name_;
   std::string peer_;
 };

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/errors.h"
 
 namespace quorate::frontend::etcd {
@@ -45,6 +46,12 @@ coord::RequestContext Reply::context() const {
   context.deadline_ns = state_->call->deadline_ns();
   if (state_->who != nullptr) context.who = state_->who->Show();
   return context;
+}
+
+bool Reply::ShowFences(coord::Envelope* envelope) const {
+  const Status read = ReadFences(*state_->call, envelope);
+  if (!read.ok()) Fail(read);
+  return read.ok();
 }
 
 void UnaryHandler::OnMessage(std::string_view message) {

@@ -35,7 +35,8 @@ class Reply {
   void SendEncoded(std::string message) const;
   void SendPieces(std::vector<std::string> pieces) const;  // of an encoded message
   void Fail(const Status& status) const;
-  coord::RequestContext context() const;  // REQUIRES live()
+  coord::RequestContext context() const;             // REQUIRES live()
+  bool ShowFences(coord::Envelope* envelope) const;  // the same; false: they are none, and the call has failed
   // Of the call, see net::ServerCall; nothing happens once it is over.
   template <class Start>
   void WhenRoom(net::AnswerSize size, Start&& start) const {
@@ -127,7 +128,9 @@ void ReadThen(coord::Backend& backend, coord::Query&& query, const Reply& reply,
 // bound or by the state machine.
 template <class Answer>
 void ProposeThen(coord::Backend& backend, coord::CommandBody&& body, const Reply& reply, Answer answer) {
-  backend.Propose(reply.context(), coord::Command{.envelope = {}, .body = std::move(body)},
+  coord::Command command{.envelope = {}, .body = std::move(body)};
+  if (!reply.ShowFences(&command.envelope)) return;
+  backend.Propose(reply.context(), std::move(command),
                   [reply, answer = std::move(answer)](const Result<coord::CommandOutcome>& outcome) {
                     if (!reply.live()) return;
                     if (!outcome.ok()) return reply.Fail(outcome.status());

@@ -3,8 +3,10 @@
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/message.h>
 
+#include <algorithm>
 #include <utility>
 
+#include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/errors.h"
 #include "frontend/json/reader.h"
 #include "frontend/json/scanner.h"
@@ -102,6 +104,17 @@ std::optional<std::string> TokenAmongProtocols(const net::HttpHeaders& headers) 
   if (protocols == nullptr || !protocols->starts_with(kBearer)) return std::nullopt;
   const std::size_t token = protocols->find_first_not_of(' ', kBearer.size());
   return token == std::string::npos ? std::nullopt : std::optional(protocols->substr(token));
+}
+
+// With or without the prefix that etcd's gateway wants, and of all lines together: no fence may go unseen.
+std::optional<std::string> OwnMetadata(const net::HttpHeaders& headers, std::string_view wanted) {
+  constexpr std::string_view kOfMetadata = "grpc-metadata-";
+  std::optional<std::string> all;
+  for (const auto& [name, value] : headers) {
+    if (std::string_view(name).substr(name.starts_with(kOfMetadata) ? kOfMetadata.size() : 0) != wanted) continue;
+    (all ? all->append(",") : all.emplace()).append(value);
+  }
+  return all;
 }
 
 }  // namespace
@@ -254,6 +267,9 @@ void GatewayCall::Reserve(std::size_t bytes) {
 }
 
 std::optional<std::string> GatewayCall::metadata(std::string_view lower_case_name) const {
+  if (std::find(kFenceMetadata.begin(), kFenceMetadata.end(), lower_case_name) != kFenceMetadata.end()) {
+    return OwnMetadata(headers_, lower_case_name);
+  }
   if (const std::string* given = net::FindHeader(headers_, "grpc-metadata-" + std::string(lower_case_name))) {
     return *given;
   }

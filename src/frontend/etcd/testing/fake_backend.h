@@ -139,7 +139,7 @@ class FakeBackend final : public coord::MachineBackend {
     if (!refuse_with.ok()) return Answer([done = std::move(done), status = refuse_with] { done(status); });
     command.envelope.principal = who.principal;
     command.envelope.auth_revision = who.auth_revision;
-    std::string encoded = coord::EncodeCommand(command);
+    std::string encoded = coord::EncodeCommand(command, machine_->feature_level());
     machine_->Stamp(encoded, executor_.now_ns(), 0);
     consensus::Entry entry;
     entry.index = machine_->applied().Next();
@@ -153,6 +153,7 @@ class FakeBackend final : public coord::MachineBackend {
   void ResumeWatches() override {
     executor_.Post([this] {
       while (machine_->watches().Pump()) continue;
+      machine_->locks().Pump();
     });
   }
   void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.Note(token, ttl_ms); }

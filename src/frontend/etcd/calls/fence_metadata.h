@@ -1,0 +1,23 @@
+// The metadata by which any of etcd's writes shows tokens of locks, or an operator's reason to write without.
+//
+// Read when a call proposes (unary_call.h); handed on by the gateway and by local calls. Thread rule: that of the call.
+#pragma once
+
+#include <array>
+#include <string_view>
+
+#include "base/result.h"
+#include "coord/command.h"
+#include "net/grpc_server.h"
+
+namespace quorate::frontend::etcd {
+
+inline constexpr std::string_view kFenceName = "quorate-fence";  // TOKEN or NAME=TOKEN, with commas between
+inline constexpr std::string_view kForceName = "quorate-force";
+inline constexpr std::string_view kForceByName = "quorate-force-by";
+inline constexpr std::array kFenceMetadata = {kFenceName, kForceName, kForceByName};
+
+// What cannot be read is refused: passed over, it would let a write through that was meant to be fenced.
+Status ReadFences(const net::ServerCall& call, coord::Envelope* envelope);
+
+}  // namespace quorate::frontend::etcd

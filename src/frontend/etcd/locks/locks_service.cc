@@ -1,0 +1,121 @@
+#include "frontend/etcd/locks/locks_service.h"
+
+#include <utility>
+
+#include "frontend/etcd/kv/convert.h"
+#include "frontend/etcd/locks/acquire_call.h"
+#include "frontend/etcd/locks/messages.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+template <class Wire, class Body>
+void SendAs(coord::Backend& backend, const Body& body, Revision revision, const Reply& reply) {
+  Wire wire;
+  ToWire(body, &wire);
+  FillHeader(backend, revision, wire.mutable_header());
+  reply.Send(wire);
+}
+
+template <class Wire, class Response = coord::LocksChanged, class Body>
+void ChangeLocks(coord::Backend& backend, Body body, const Reply& reply) {
+  if (const Status form = coord::CheckForm(body); !form.ok()) return reply.Fail(form);
+  ProposeThen(backend, std::move(body), reply, [&backend, reply](const coord::CommandOutcome& outcome) {
+    SendAs<Wire>(backend, std::get<Response>(outcome.body), outcome.revision, reply);
+  });
+}
+
+template <class Wire, class Body>
+void ReadLocks(coord::Backend& backend, coord::Query query, net::AnswerSize size, const Reply& reply) {
+  WhenReadable(backend, /*serializable=*/false, size, reply, [&backend, reply, query = std::move(query)]() mutable {
+    ReadThen<Body>(backend, std::move(query), reply, [&backend, reply](const Body& body, Revision revision) {
+      SendAs<Wire>(backend, body, revision, reply);
+    });
+  });
+}
+
+class AwaitEndCall final : public TicketCall {
+ public:
+  using TicketCall::TicketCall;
+
+ private:
+  // Behind a barrier: to a member that is behind, a new ticket looks like one that has ended.
+  void Begin(std::string_view message) override {
+    v1::TicketRequest wire;
+    if (!Parse(message, &wire)) return;
+    wiring().backend.ReadBarrier(ClientContext(), Bind([this, name = FromWire(wire)](const Status& passed) {
+                                   if (!open()) return;
+                                   if (!passed.ok()) return Finish(passed);
+                                   EndWithoutLeader(true);
+                                   Await(ClientContext(), name, /*or_grant=*/false);
+                                 }));
+  }
+  void OnNews(const coord::TicketState& state, Revision revision) override {
+    v1::AwaitEndResponse wire;
+    wire.set_why(state.ended.message());
+    FillHeader(wiring().backend, revision, wire.mutable_header());
+    call().Send(wire.SerializeAsString());
+    Finish({});
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<net::CallHandler> LocksService::OpenAcquire(net::ServerCall& call,
+                                                            const std::shared_ptr<CallAuth>& who) {
+  return TicketCall::HandlerOf(std::make_shared<AcquireCall>(parts_, call, who, AcquireCall::Lasts::kUntilGranted));
+}
+std::unique_ptr<net::CallHandler> LocksService::OpenHold(net::ServerCall& call, const std::shared_ptr<CallAuth>& who) {
+  return TicketCall::HandlerOf(std::make_shared<AcquireCall>(parts_, call, who, AcquireCall::Lasts::kWhileHeld));
+}
+std::unique_ptr<net::CallHandler> LocksService::OpenAwaitEnd(net::ServerCall& call,
+                                                             const std::shared_ptr<CallAuth>& who) {
+  return TicketCall::HandlerOf(std::make_shared<AwaitEndCall>(parts_, call, who));
+}
+
+void LocksService::Renew(std::string_view message, const Reply& reply) {
+  v1::TicketRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ChangeLocks<v1::TicketResponse, coord::TicketState>(backend(), coord::RenewLock{FromWire(wire)}, reply);
+}
+
+void LocksService::Release(std::string_view message, const Reply& reply) {
+  v1::TicketRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ChangeLocks<v1::ReleaseResponse>(backend(), coord::ReleaseLock{FromWire(wire)}, reply);
+}
+
+void LocksService::Guard(std::string_view message, const Reply& reply) {
+  v1::GuardRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ChangeLocks<v1::GuardResponse>(backend(), coord::AddGuard{wire.name(), wire.prefix()}, reply);
+}
+
+void LocksService::Unguard(std::string_view message, const Reply& reply) {
+  v1::GuardRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ChangeLocks<v1::GuardResponse>(backend(), coord::RemoveGuard{wire.name(), wire.prefix(), wire.who(), wire.why()},
+                                 reply);
+}
+
+void LocksService::Break(std::string_view message, const Reply& reply) {
+  v1::BreakRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ChangeLocks<v1::BreakResponse>(backend(), coord::BreakLock{wire.name(), wire.ticket(), wire.who(), wire.why()},
+                                 reply);
+}
+
+void LocksService::Check(std::string_view message, const Reply& reply) {
+  v1::CheckRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ReadLocks<v1::CheckResponse, coord::TokenInfo>(backend(), coord::TokenQuery{wire.name(), wire.token()},
+                                                 net::AnswerSize::kSmall, reply);
+}
+
+void LocksService::List(std::string_view message, const Reply& reply) {
+  v1::ListLocksRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ReadLocks<v1::ListLocksResponse, coord::LockList>(backend(), FromWire(wire), net::AnswerSize::kLarge, reply);
+}
+
+}  // namespace quorate::frontend::etcd

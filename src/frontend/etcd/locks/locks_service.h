@@ -1,0 +1,42 @@
+// quorate.v1.Locks: locks whose fencing the store enforces. (etcd's own, which are keys, are in recipes/.)
+//
+// Owned by Services. Thread rule: the reactor's thread. Calls that wait for a ticket are TicketCalls.
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "frontend/etcd/calls/leader_monitor.h"
+#include "frontend/etcd/calls/unary_call.h"
+
+namespace quorate::frontend::etcd {
+
+class LocksService {
+ public:
+  // What calls use that may outlive their clients; it is gone with the service.
+  struct Parts {
+    const Wiring& wiring;
+    LeaderMonitor& leader_monitor;
+  };
+
+  LocksService(const Wiring& wiring, LeaderMonitor& leader_monitor)
+      : parts_(std::make_shared<Parts>(Parts{wiring, leader_monitor})) {}
+
+  std::unique_ptr<net::CallHandler> OpenAcquire(net::ServerCall& call, const std::shared_ptr<CallAuth>& who);
+  std::unique_ptr<net::CallHandler> OpenHold(net::ServerCall& call, const std::shared_ptr<CallAuth>& who);
+  std::unique_ptr<net::CallHandler> OpenAwaitEnd(net::ServerCall& call, const std::shared_ptr<CallAuth>& who);
+  void Renew(std::string_view message, const Reply& reply);
+  void Release(std::string_view message, const Reply& reply);
+  void Check(std::string_view message, const Reply& reply);
+  void Guard(std::string_view message, const Reply& reply);
+  void Unguard(std::string_view message, const Reply& reply);
+  void Break(std::string_view message, const Reply& reply);
+  void List(std::string_view message, const Reply& reply);
+
+ private:
+  coord::Backend& backend() const { return parts_->wiring.backend; }
+
+  const std::shared_ptr<const Parts> parts_;
+};
+
+}  // namespace quorate::frontend::etcd

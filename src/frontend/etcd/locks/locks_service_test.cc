@@ -1,0 +1,180 @@
+// What becomes of tickets whose calls end, what a holder's stream is told, and how fences are written.
+#include <gmock/gmock.h>
+
+#include "frontend/etcd/errors.h"
+#include "frontend/etcd/testing/frontend_fixture.h"
+#include "quorate/locks.pb.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+class LocksServiceTest : public FrontendTest {
+ protected:
+  // Its client leaves when it is destroyed.
+  struct Asked {
+    v1::Ticket last() const {
+      v1::TicketResponse response;
+      EXPECT_TRUE(!call.sent.empty() && response.ParseFromString(call.sent.back()));
+      return response.ticket();
+    }
+    FakeCall call;
+    std::unique_ptr<net::CallHandler> handler;
+  };
+  static constexpr std::int64_t kLease = 7'000;
+
+  LocksServiceTest() {
+    backend_.RaiseFeatureLevel({}, coord::kLocksLevel);
+    etcdserverpb::LeaseGrantRequest grant;
+    grant.set_id(kLease);
+    grant.set_ttl(600);
+    EXPECT_TRUE(Call<etcdserverpb::LeaseGrantResponse>("Lease/LeaseGrant", grant).ok());
+  }
+  std::unique_ptr<Asked> Ask(const std::string& method, const google::protobuf::MessageLite& request) {
+    auto asked = std::make_unique<Asked>();
+    asked->handler = frontend_.Open("/quorate.v1.Locks/" + method, asked->call);
+    asked->handler->OnMessage(request.SerializeAsString());
+    executor_.RunReady();
+    return asked;
+  }
+  static v1::AcquireRequest WithTtl() {
+    v1::AcquireRequest request;
+    request.set_name("a=b,c");
+    request.set_ttl_ms(4'000);
+    return request;
+  }
+  static v1::AcquireRequest WithLease(std::uint64_t call) {
+    v1::AcquireRequest request = WithTtl();
+    request.clear_ttl_ms();
+    request.set_session(kLease);
+    request.set_call(call);
+    return request;
+  }
+  void Pass(int seconds) {
+    for (; seconds > 0; --seconds) {
+      executor_.Advance(1'000'000'000);
+      backend_.Tick();
+      executor_.RunReady();
+    }
+  }
+  std::size_t Tickets() {
+    executor_.RunReady();
+    return backend_.machine().locks().holders() + backend_.machine().locks().waiters();
+  }
+};
+
+TEST_F(LocksServiceTest, AStreamHoldsWhileItLivesAndAWaiterOutlivesItsTtl) {
+  auto holder = Ask("Hold", WithTtl());
+  const auto plain = Ask("Acquire", WithTtl()), stream = Ask("Hold", WithTtl());
+  Pass(20);
+  EXPECT_TRUE(plain->call.sent.empty());
+  EXPECT_EQ(stream->last().state(), v1::Ticket::WAITING);
+  const std::int64_t first = holder->last().token();
+  holder.reset();
+  EXPECT_EQ(Tickets(), 2u);
+  EXPECT_GT(plain->last().token(), first);
+  EXPECT_EQ(plain->call.finished, Status::Ok());
+  Pass(4);  // nobody renews what a plain call has got
+  EXPECT_EQ(stream->last().state(), v1::Ticket::HELD);
+}
+
+TEST_F(LocksServiceTest, AHolderHearsInDoubtAndThenLostBeforeItsTtlIsOver) {
+  const auto holder = Ask("Hold", WithTtl());
+  backend_.HoldAnswers();
+  Pass(2);
+  EXPECT_EQ(holder->last().state(), v1::Ticket::IN_DOUBT);
+  backend_.ReleaseAnswers();
+  EXPECT_EQ(Tickets(), 1u);
+  EXPECT_EQ(holder->last().state(), v1::Ticket::HELD);
+  backend_.refuse_with = Status::Unavailable("cut off");
+  Pass(3);
+  ASSERT_TRUE(holder->call.finished.has_value());
+  EXPECT_EQ(holder->call.finished->code(), StatusCode::kNotFound);
+  backend_.refuse_with = {};
+  backend_.Tick();
+  EXPECT_EQ(Tickets(), 1u);
+  Pass(1);
+  EXPECT_EQ(Tickets(), 0u);
+}
+
+TEST_F(LocksServiceTest, WhoLeavesIsWithdrawnUnlessItCanAskAgain) {
+  const auto holder = Ask("Hold", WithLease(1));
+  Ask("Acquire", WithTtl());
+  Ask("Acquire", WithLease(0));
+  Ask("Hold", WithLease(2));
+  EXPECT_EQ(Tickets(), 1u);
+  backend_.HoldAnswers();
+  Ask("Acquire", WithLease(0));  // before it has heard of its ticket
+  backend_.ReleaseAnswers();
+  EXPECT_EQ(Tickets(), 1u);
+  Ask("Acquire", WithLease(3));
+  Ask("Acquire", WithLease(3));
+  EXPECT_EQ(Tickets(), 2u);
+}
+
+TEST_F(LocksServiceTest, AMemberWithoutLeaderSendsWaitersAwayAndClearsUpLater) {
+  Ask("Acquire", WithLease(1));
+  const auto waiter = Ask("Acquire", WithLease(0));
+  backend_.view().leader = {};
+  backend_.refuse_with = Status::Unavailable("cut off");
+  Pass(5);
+  EXPECT_EQ(waiter->call.finished, NoLeader());
+  backend_.refuse_with = {};
+  Pass(1);
+  EXPECT_EQ(Tickets(), 1u);
+}
+
+TEST_F(LocksServiceTest, ABreakIsToldToTheHolderAndToWhoAwaitsItsEnd) {
+  const auto holder = Ask("Hold", WithTtl());
+  v1::TicketRequest ticket;
+  ticket.set_name(WithTtl().name());
+  ticket.set_ticket(holder->last().ticket());
+  const auto observer = Ask("AwaitEnd", ticket);
+  Ask("AwaitEnd", ticket);
+  EXPECT_FALSE(observer->call.finished.has_value());
+  v1::BreakRequest take;
+  take.set_name(ticket.name());
+  take.set_why("it hangs");
+  Ask("Break", take);
+  EXPECT_THAT(holder->call.finished.value().message(), testing::HasSubstr("it hangs"));
+  EXPECT_THAT(observer->call.sent.at(0), testing::HasSubstr("it hangs"));
+}
+
+TEST_F(LocksServiceTest, WhatIsNoRequestDoesNotReachTheLog) {
+  std::vector<v1::AcquireRequest> bad(10, WithTtl());
+  bad[0].set_name(std::string(1 << 20, 'n'));
+  bad[1].clear_name();
+  bad[2].set_owner(std::string(257, 'o'));
+  bad[3].set_ttl_ms(0);
+  bad[4].set_ttl_ms(100ULL * 365 * 86'400'000);
+  bad[5].set_session(kLease);
+  bad[6].set_call(1);
+  bad[7].set_mode(static_cast<v1::LockMode>(256));
+  bad[8].set_mode(v1::SEMAPHORE);
+  bad[9].set_places(2);
+  const int before = backend_.proposals;
+  for (const v1::AcquireRequest& request : bad) {
+    EXPECT_THAT(Ask("Acquire", request)->call.finished.value().message(), testing::StartsWith("quorate: "));
+  }
+  EXPECT_EQ(backend_.proposals, before);
+}
+
+TEST_F(LocksServiceTest, AFenceIsReadOrRefused) {
+  const std::string token = std::to_string(Ask("Acquire", WithTtl())->last().token());
+  const auto put = [this](const std::string& fence) {
+    etcdserverpb::PutRequest request;
+    request.set_key("k");
+    FakeCall call;
+    call.headers["quorate-fence"] = fence;
+    return CallOn<etcdserverpb::PutResponse>(&call, "KV/Put", request.SerializeAsString()).status().code();
+  };
+  EXPECT_EQ(put(token), StatusCode::kOk);
+  EXPECT_EQ(put(" a=b%2Cc = " + token + " , " + token), StatusCode::kOk);
+  EXPECT_EQ(put("other=" + token), StatusCode::kFailedPrecondition);
+  EXPECT_EQ(put(token + ",1"), StatusCode::kFailedPrecondition);
+  for (const char* fence : {"", "x", "0", "-3", "3x", "=3", "a=", "3,", "99999999999999999999"}) {
+    EXPECT_EQ(put(fence), StatusCode::kInvalidArgument) << fence;
+  }
+}
+
+}  // namespace
+}  // namespace quorate::frontend::etcd

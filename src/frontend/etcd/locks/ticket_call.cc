@@ -1,0 +1,76 @@
+#include "frontend/etcd/locks/ticket_call.h"
+
+#include <google/protobuf/message_lite.h>
+
+namespace quorate::frontend::etcd {
+
+class TicketCall::Handler final : public net::CallHandler {
+ public:
+  explicit Handler(std::shared_ptr<TicketCall> call) : call_(std::move(call)) {}
+  ~Handler() override { call_->Close(); }
+
+  void OnMessage(std::string_view message) override {
+    if (!std::exchange(begun_, true)) call_->Begin(message);
+  }
+  void OnHalfClose() override {
+    if (!std::exchange(begun_, true)) call_->Finish(MissingRequest());
+  }
+  void OnDone() override { call_->Close(); }
+
+ private:
+  const std::shared_ptr<TicketCall> call_;
+  bool begun_ = false;
+};
+
+std::unique_ptr<net::CallHandler> TicketCall::HandlerOf(std::shared_ptr<TicketCall> call) {
+  return std::make_unique<Handler>(std::move(call));
+}
+
+coord::RequestContext TicketCall::ClientContext() const {
+  // Without the call's deadline, which is for the wait: whether the command was executed is wanted sooner, and later.
+  coord::RequestContext context;
+  if (who_ != nullptr) context.who = who_->Show();
+  return context;
+}
+
+bool TicketCall::Parse(std::string_view message, google::protobuf::MessageLite* request) {
+  if (request->ParseFromArray(message.data(), static_cast<int>(message.size()))) return true;
+  Finish(MalformedRequest(request->GetTypeName()));
+  return false;
+}
+
+void TicketCall::Await(const coord::RequestContext& context, const coord::TicketName& name, bool or_grant) {
+  awaiting_ = {name.ticket, wiring().random.Next()};
+  wiring().backend.Read(context, coord::AwaitTicket{name.lock, name.ticket, or_grant, awaiting_->listener},
+                        Bind([this](const Result<coord::Answer>& news) {
+                          awaiting_.reset();
+                          if (!open()) return;
+                          if (!news.ok()) return Finish(news.status());
+                          OnNews(std::get<coord::TicketState>(news->body), news->revision);
+                        }));
+}
+
+void TicketCall::EndWithoutLeader(bool end) {
+  LeaderMonitor& monitor = parts_.lock()->leader_monitor;
+  end ? monitor.Add(this) : monitor.Remove(this);
+}
+
+void TicketCall::OnNoLeader() {
+  if (open()) Finish(NoLeader());
+}
+
+void TicketCall::Finish(const Status& status) {
+  call_->Finish(status);
+  Close();
+}
+
+void TicketCall::Close() {
+  if (std::exchange(call_, nullptr) == nullptr || parts_.expired()) return;
+  EndWithoutLeader(false);
+  // Not from here: calls also end because the member is being taken apart.
+  if (awaiting_)
+    wiring().executor.Post(Bind([this, stop = *awaiting_] { wiring().backend.Read({}, stop, [](const auto&) {}); }));
+  OnOver();
+}
+
+}  // namespace quorate::frontend::etcd

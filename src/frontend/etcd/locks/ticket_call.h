@@ -1,0 +1,58 @@
+// TicketCall: a call with one request that then waits for news of a ticket, for hours if need be.
+//
+// Made by LocksService. Thread rule: the reactor's thread. It lives as long as its handler or any of its callbacks, so
+// that it can clear up behind a client that has gone.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "frontend/etcd/locks/locks_service.h"
+
+namespace quorate::frontend::etcd {
+
+class TicketCall : public std::enable_shared_from_this<TicketCall>, private LeaderDependent {
+ public:
+  TicketCall(std::weak_ptr<const LocksService::Parts> parts, net::ServerCall& call, std::shared_ptr<CallAuth> who)
+      : parts_(std::move(parts)), call_(&call), who_(std::move(who)) {}
+  static std::unique_ptr<net::CallHandler> HandlerOf(std::shared_ptr<TicketCall> call);
+
+ protected:
+  virtual void Begin(std::string_view message) = 0;
+  virtual void OnNews(const coord::TicketState& state, Revision revision) = 0;  // of Await, while the call is open
+  virtual void OnOver() {}                                                      // once, however the call has ended
+
+  // `task` as a callback that keeps this alive, and does nothing once the service is gone.
+  template <class Task>
+  auto Bind(Task task) {
+    return [self = shared_from_this(), task = std::move(task)](const auto&... arguments) {
+      if (!self->parts_.expired()) task(arguments...);
+    };
+  }
+  const Wiring& wiring() const { return parts_.lock()->wiring; }
+  bool open() const { return call_ != nullptr; }
+
+  // These REQUIRE open().
+  net::ServerCall& call() const { return *call_; }
+  coord::RequestContext ClientContext() const;
+  bool Parse(std::string_view message, google::protobuf::MessageLite* request);  // false: the call has failed
+  void Await(const coord::RequestContext& context, const coord::TicketName& name, bool or_grant);
+  // A member that is cut off hears no news: its client is to ask another.
+  void EndWithoutLeader(bool end);
+  void Finish(const Status& status);
+
+ private:
+  class Handler;
+
+  void OnNoLeader() override;
+  void Close();
+
+  const std::weak_ptr<const LocksService::Parts> parts_;
+  net::ServerCall* call_;                // null once it is over
+  const std::shared_ptr<CallAuth> who_;  // null: nobody
+  std::optional<coord::StopAwaiting> awaiting_;
+};
+
+}  // namespace quorate::frontend::etcd
