@@ -97,6 +97,7 @@ std::optional<RevisionKey> DecodeRevisionKey(std::string_view encoded) {
 
 bool SmallBuckets::AddMeta(std::string_view key, std::string_view value) {
   if (key == store::kCompactRevisionKey) compacted_ = static_cast<Revision>(Reader(value).GetOrdered64());
+  if (key == store::kTakenRevisionKey) buckets_[std::string(kLockBucket)][std::string(key)] = value;
   if (key != coord::kAuthStateKey) return true;
   const std::optional<coord::AuthState> state = coord::DecodeAuthState(value);
   if (!state) return false;
@@ -146,6 +147,9 @@ bool SmallBuckets::AddRow(const replica::SnapshotRow& row) {
       return AddMeta(row.key, value);
     case Table::kSession:
       return AddSession(row.key, value);
+    case Table::kLock:
+      buckets_[std::string(kLockBucket)][row.key] = value;
+      return true;
     case Table::kTime:
       return AddTime(row.key, value);
     case Table::kUser:

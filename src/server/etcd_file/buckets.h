@@ -4,6 +4,7 @@
 //   key        revision -> mvccpb.KeyValue                    meta       compactions, the index that was applied last
 //   lease      id -> leasepb.Lease                            auth       whether it is enabled, its revision
 //   authUsers  name -> authpb.User                            authRoles  name -> authpb.Role
+//   quorateLocks  the rows of locks as they are, and the revision taken last; etcd passes over it
 //
 // Members are not among them: whoever restores the file makes a new cluster. A native session becomes a lease, so that
 // its keys end there too.
@@ -32,6 +33,7 @@ inline constexpr std::string_view kLeaseBucket = "lease";
 inline constexpr std::string_view kAuthBucket = "auth";
 inline constexpr std::string_view kUserBucket = "authUsers";
 inline constexpr std::string_view kRoleBucket = "authRoles";
+inline constexpr std::string_view kLockBucket = "quorateLocks";
 
 inline constexpr std::string_view kConsistentIndex = "consistent_index";
 inline constexpr std::string_view kScheduledCompaction = "scheduledCompactRev";

@@ -7,6 +7,7 @@
 #include "coord/auth/records.h"
 #include "coord/cluster/feature_level.h"
 #include "coord/cluster/types.h"
+#include "coord/lock/rows.h"
 #include "coord/session/record.h"
 #include "etcd/kv.pb.h"
 #include "etcd/stored_auth.pb.h"
@@ -60,6 +61,7 @@ Result<std::shared_ptr<EtcdState>> EtcdState::Open(const std::string& path) {
   RETURN_IF_ERROR(state->ReadLeases());
   RETURN_IF_ERROR(state->ReadAuth());
   RETURN_IF_ERROR(state->ReadKeys());
+  RETURN_IF_ERROR(state->ReadLocks());
   for (const auto& [place, value] : state->small_) {
     state->header_.state_hash += store::RecordHash(static_cast<Table>(place.first), place.second, value);
   }
@@ -161,6 +163,22 @@ Status EtcdState::ReadKeys() {
       compacted == small_.end() ? 1 : static_cast<Revision>(Reader(compacted->second).GetOrdered64());
   header_.revision = std::max(header_.revision, least);
   return Status::Ok();
+}
+
+// Of a file that Quorate wrote. An etcd may have run on it since, so nothing is taken that belongs to a lease.
+Status EtcdState::ReadLocks() {
+  return file_->Walk(kLockBucket, [this](std::string_view key, std::string_view value) {
+    header_.feature_level = coord::kLocksLevel;
+    Put(Number(Table::kMeta), std::string(coord::FeatureLevel::kKey), coord::FeatureLevel::Encode(coord::kLocksLevel));
+    const auto is = [key](coord::LockRow kind) { return key.starts_with(static_cast<char>(kind)); };
+    if (key == store::kTakenRevisionKey) {
+      header_.revision = std::max(header_.revision, static_cast<Revision>(Reader(value).GetOrdered64()));
+      Put(Number(Table::kMeta), std::string(key), std::string(value));
+    } else if (!is(coord::LockRow::kTicket) && !is(coord::LockRow::kCalls)) {
+      Put(Number(Table::kLock), std::string(key), std::string(value));
+    }
+    return Status::Ok();
+  });
 }
 
 Status EtcdState::WalkRecords(const std::function<Status(std::string key, Bytes record)>& visit) {

@@ -39,6 +39,7 @@ class EtcdState {
   Status ReadLeases();
   Status ReadAuth();
   Status ReadKeys();
+  Status ReadLocks();
   Status WalkRecords(const std::function<Status(std::string key, Bytes record)>& visit);
   Status WalkTable(std::uint8_t table, const Visit& visit);
 

@@ -381,6 +381,12 @@ Status Fill(const std::string& part, const OldState& old, const RestoreOptions& 
     return Status::Ok();
   }));
   counting.End();
+  if (bump == 0 && counting.has_locks()) {
+    return Status::FailedPrecondition(
+        "this state has locks, and with --bump-revision 0 their fencing tokens would be given out a second time: raise "
+        "the revision by more than the cluster has made since, for instance --bump-revision " +
+        std::to_string(kDefaultBump));
+  }
   header.state_hash += counting.hash_change();
 
   env::AsioExecutor executor;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "coord/lock/rows.h"
 #include "coord/time/cluster_time.h"
 #include "store/engine.h"
 #include "store/state_hash.h"
@@ -18,6 +19,12 @@ using store::Table;
 
 bool IsOf(const SnapshotRow& row, Table table) {
   return row.table == static_cast<std::uint8_t>(table);
+}
+
+bool IsOfGrants(const SnapshotRow& row) {
+  if (!IsOf(row, Table::kLock) || row.key.empty()) return false;
+  const auto kind = static_cast<coord::LockRow>(row.key.front());
+  return kind == coord::LockRow::kTicket || kind == coord::LockRow::kLock || kind == coord::LockRow::kForgotten;
 }
 
 std::uint64_t HashOf(const SnapshotRow& row) {
@@ -35,6 +42,15 @@ void RestoreRows::InsertCompaction(std::vector<SnapshotRow>* out) {
   hash_change_ += HashOf(out->back());
 }
 
+// The first row of its table: all locks are forgotten, and no token of the old cluster is above the new revision.
+void RestoreRows::InsertTokenBound(std::vector<SnapshotRow>* out) {
+  has_locks_ = true;
+  out->push_back({static_cast<std::uint8_t>(Table::kLock),
+                  std::string(1, static_cast<char>(coord::LockRow::kForgotten)),
+                  Bytes(coord::EncodeLockRow(revision_))});
+  hash_change_ += HashOf(out->back());
+}
+
 std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
   std::vector<SnapshotRow> out;
   out.reserve(rows.size() + 1);
@@ -43,9 +59,11 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
     const bool behind =
         row.table > static_cast<std::uint8_t>(Table::kMeta) || (meta && row.key >= store::kCompactRevisionKey);
     if (compacted_ && !inserted_ && behind) InsertCompaction(&out);
+    if (!has_locks_ && IsOf(row, Table::kLock)) InsertTokenBound(&out);
     const bool replaced = compacted_ && meta && row.key == store::kCompactRevisionKey;
     const bool leader = IsOf(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
-    if (replaced || leader || IsOf(row, Table::kMembership) || IsOf(row, Table::kAlarm) || IsOf(row, Table::kToken)) {
+    if (replaced || leader || IsOfGrants(row) || IsOf(row, Table::kMembership) || IsOf(row, Table::kAlarm) ||
+        IsOf(row, Table::kToken)) {
       hash_change_ -= HashOf(row);
       continue;
     }

@@ -4,7 +4,8 @@
 // was the newest, as ballots begin anew. With a bump, the revision is raised and everything up to it counts as
 // compacted: no watcher or cache of the old cluster's clients can take a new revision for one that it has seen, and who
 // asks for an old one is told to read everything again. Leases keep their time: cluster time stands while no member
-// runs. Called by restore.cc. Plain values.
+// runs. Locks keep their guards and lose their holders and waiters, since others may have held them after the backup.
+// Called by restore.cc. Plain values.
 #pragma once
 
 #include <cstdint>
@@ -25,12 +26,15 @@ class RestoreRows {
   std::vector<replica::SnapshotRow> End();
   // Add it to the old state's hash, modulo 2^64.
   std::uint64_t hash_change() const { return hash_change_; }
+  bool has_locks() const { return has_locks_; }
 
  private:
   void InsertCompaction(std::vector<replica::SnapshotRow>* out);
+  void InsertTokenBound(std::vector<replica::SnapshotRow>* out);
 
   const Revision revision_;
   const bool compacted_;
+  bool has_locks_ = false;
   bool inserted_ = false;
   std::uint64_t hash_change_ = 0;
 };

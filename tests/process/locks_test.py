@@ -1,0 +1,205 @@
+#!/usr/bin/env python3
+"""The lock service of real processes, through the JSON gateway: holders that are paused, leaders killed, members replaced, backups restored."""
+import base64
+import http.client
+import itertools
+import json
+import multiprocessing
+import os
+import random
+import signal
+
+from cluster import PATIENCE_SECONDS, Cluster, run, wait_for
+from membership_test import Growing
+from snapshot_test import quorate, restore, save
+
+DAY_MS = 86_400_000
+
+
+class Refused(Exception):
+    pass
+
+
+def b64(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+def post(address, path, body, headers=()):
+    connection = http.client.HTTPConnection(address, timeout=PATIENCE_SECONDS)
+    connection.request("POST", f"/v3/{path}", json.dumps(body), {"Connection": "close", **dict(headers)})
+    return connection.getresponse()
+
+
+def ask(address, path, headers=(), **body):
+    with post(address, path, body, headers) as answer:
+        said = json.load(answer)
+    if answer.status != 200:
+        raise Refused(said["message"])
+    return said
+
+
+def refusal(*arguments, **body):
+    try:
+        raise AssertionError(f"not refused: {arguments} {ask(*arguments, **body)}")
+    except Refused as refused:
+        return str(refused)
+
+
+def fence(ticket):
+    return {"quorate-fence": f"{ticket['name']}={ticket['token']}"}
+
+
+def named(ticket):
+    return {field: ticket[field] for field in ("name", "ticket", "session")}
+
+
+def take(address, ttl_ms=DAY_MS):
+    return ask(address, "locks/acquire", name="l", ttl_ms=ttl_ms)["ticket"]
+
+
+def guarded(cluster):
+    at = cluster.members[0].etcd
+    wait_for("the level of locks", lambda: post(at, "locks/guard", {"name": "l", "prefix": b64("g/")}).status == 200)
+    return at
+
+
+def a_holder_that_overslept_finds_every_door_shut():
+    with Cluster(1) as cluster:
+        at = guarded(cluster)
+        old, new = take(at, 500), take(at)
+        lease = ask(at, "lease/grant", TTL=3000)["ID"]
+        put = {"key": b64("g/k"), "value": b64("old")}
+        ask(at, "kv/put", fence(new), key=put["key"], value=b64("new"), lease=lease)
+        doors = {"kv/put": put, "kv/deleterange": {"key": "AA==", "range_end": "AA=="}, "lease/revoke": {"ID": lease},
+                 "kv/txn": {"success": [{"request_txn": {"success": [{"request_put": put}]}}]}, "lock/unlock": {"key": put["key"]},
+                 "lock/lock": {"name": b64("g")}, "election/campaign": {"name": b64("g")},
+                 "dtx/decide": {"id": ask(at, "dtx/begin", databases=["db"])["id"], "success": [{"request_put": put}]}}
+        for path, body in doors.items():
+            for headers, given in (({}, "none"), (fence(old), old["token"]), ({"Grpc-Metadata-Quorate-Fence": old["token"]}, old["token"])):
+                said = refusal(at, path, headers, **body)
+                assert f'lock "l" guards "g/": token given {given}, token current {new["token"]}' in said, (path, said)
+        assert cluster.etcdctl("get", "g/", "--prefix").stdout == "g/k\nnew\n"
+        for ticket, outcome in ((old, "FAILURE"), (new, "SUCCESS")):  # a client that knows nothing of it
+            text = f'mod("\\x00quorate/fence/l") = "{ticket["token"]}"\n\nput g/k etcdctl\n\n\n'
+            assert cluster.etcdctl("txn", stdin=text).stdout.startswith(outcome)
+        assert "COMMIT" in str(ask(at, "dtx/decide", fence(new), **doors["dtx/decide"]))
+        ask(at, "kv/put", {"quorate-force": "caf%C3%A9 %FF", "quorate-force-by": "ann"}, **put)
+        incident, = ask(at, "locks/list", incidents=True)["incidents"]
+        assert (incident["kind"], incident["who"], incident["why"]) == ("FORCED_WRITE", "ann", "café \ufffd"), incident
+
+
+def connections_that_end_leave_nothing_behind():
+    with Cluster(1) as cluster:
+        at, member = guarded(cluster), cluster.members[0]
+        request = {"name": "l", "ttl_ms": DAY_MS}
+        holder = post(at, "locks/hold", request)
+        assert json.loads(holder.readline())["result"]["ticket"]["state"] == "HELD"
+        waiters = [http.client.HTTPConnection(at) for _ in range(200)]
+        for waiter, path in zip(waiters, itertools.cycle(["acquire", "hold"])):
+            waiter.request("POST", f"/v3/locks/{path}", json.dumps(request))
+        wait_for("all to wait", lambda: member.metric("quorate_lock_waiters") == len(waiters))
+        for waiter in waiters[2:]:
+            waiter.close()
+        wait_for("two to wait", lambda: member.metric("quorate_lock_waiters") == 2)
+        holder.close()
+        wait_for("one to move up", lambda: member.metric("quorate_lock_waiters") == 1)
+        member.kill(signal.SIGTERM)
+        assert member.process.returncode == 0
+
+
+def count_up(addresses, fenced):
+    """Reads a number and writes the next, with no condition but the token. Now and then it stops itself between the two."""
+    for turn in itertools.count():
+        at = random.choice(addresses)
+        try:
+            ticket = take(at, 600)
+            number = int(base64.b64decode(ask(at, "kv/range", key=b64("g/n"))["kvs"][0]["value"]).split()[0])
+            if turn % 30 == 5:
+                os.kill(os.getpid(), signal.SIGSTOP)
+            ask(at, "kv/put", fence(ticket), key=b64("g/n"), value=b64(f"{number + 1} {ticket['token']}"))
+            ask(at, "locks/release", **named(ticket))
+        except (Refused, OSError, http.client.HTTPException) as failed:
+            if "fenced" in str(failed):
+                fenced.set()
+
+
+def no_write_is_lost_while_holders_stop_leaders_die_and_members_change():
+    with Growing(3) as cluster:
+        at = guarded(cluster)
+        began = ask(at, "kv/put", {"quorate-force": "the beginning"}, key=b64("g/n"), value=b64("0 0"))["header"]["revision"]
+        fenced = multiprocessing.Event()
+        workers = [multiprocessing.Process(target=count_up, args=([m.etcd for m in cluster.members], fenced)) for _ in range(4)]
+
+        def go_on_until_one_is_fenced():
+            def wake():
+                for worker in workers:
+                    if random.random() < 0.05:
+                        os.kill(worker.pid, signal.SIGCONT)
+                return fenced.is_set()
+            fenced.clear()
+            wait_for("a holder that has overslept", wake)
+
+        for worker in workers:
+            worker.start()
+        try:
+            for _ in range(2):
+                go_on_until_one_is_fenced()
+                leader = cluster.leader()
+                leader.kill()
+                go_on_until_one_is_fenced()
+                leader.start()
+                cluster.wait_healthy()
+            cluster.replace(cluster.leader())
+            go_on_until_one_is_fenced()
+        finally:
+            for worker in workers:
+                worker.kill()
+                worker.join()
+        at = cluster.members[-1].etcd
+        writes, history = int(ask(at, "kv/range", key=b64("g/n"))["kvs"][0]["version"]), []
+        with post(at, "watch", {"create_request": {"key": b64("g/n"), "start_revision": began}}) as watch:
+            while len(history) < writes:
+                history += [base64.b64decode(event["kv"]["value"]).split() for event in json.loads(watch.readline())["result"].get("events", [])]
+        numbers, tokens = ([int(value) for value in column] for column in zip(*history))
+        assert len(history) > 5 and numbers == list(range(len(history))), numbers
+        assert tokens == sorted(set(tokens)), tokens
+
+
+def a_restore_keeps_guards_ends_holders_and_lets_tokens_grow():
+    with Cluster(1) as old:
+        at = guarded(old)
+        before = take(at)
+        ours, etcds = old.directory / "ours.snap", old.directory / "etcds.snap"
+        save(old, ours)
+        old.etcdctl("snapshot", "save", str(etcds))
+        old.etcdctl("snapshot", "status", str(etcds))
+        ask(at, "locks/release", **named(before))
+        after = take(at)
+        for file in (ours, etcds):
+            with Cluster(1, start=False) as new:
+                at = new.members[0].etcd
+                said = quorate("snapshot", "restore", file, "--data-dir", new.members[0].data_dir, "--bump-revision", 0, status=2).stderr
+                assert "has locks" in said and not new.members[0].data_dir.exists(), said
+                restore(new, file)
+                for headers in ({}, fence(before), fence(after)):
+                    assert "fenced" in refusal(at, "kv/put", headers, key=b64("g/k"))
+                checked, now = ask(at, "locks/check", name="l", token=before["token"]), take(at)
+                assert not checked.get("holds") and int(after["token"]) <= int(checked["newest_token"]) < int(now["token"]), (checked, now)
+                assert int(now["ticket"]) > int(after["ticket"])
+
+
+def nothing_of_locks_reaches_the_log_of_a_cluster_that_may_go_back():
+    with Cluster(1, flags=["--feature-level-max", "5"]) as cluster:
+        member = cluster.members[0]
+        assert "not capable" in refusal(member.etcd, "locks/acquire", name="never-logged", ttl_ms=1000)
+        assert "not capable" in refusal(member.etcd, "kv/put", {"quorate-fence": "never-logged=3"}, key=b64("k"))
+        ask(member.etcd, "kv/put", key=b64("is-logged"))
+        member.kill()
+        log = b"".join(file.read_bytes() for file in (member.data_dir / "wal").iterdir() if file.is_file())
+        assert b"is-logged" in log and b"never-logged" not in log
+
+
+if __name__ == "__main__":
+    run([a_holder_that_overslept_finds_every_door_shut, connections_that_end_leave_nothing_behind,
+         no_write_is_lost_while_holders_stop_leaders_die_and_members_change, a_restore_keeps_guards_ends_holders_and_lets_tokens_grow,
+         nothing_of_locks_reaches_the_log_of_a_cluster_that_may_go_back])
