@@ -52,6 +52,11 @@ def the_page_tells_of_members_traffic_keys_and_leases():
         gateway(leader, "/v3/kv/put", key="/wA=", value="AAH/")  # no text
         lease = gateway(leader, "/v3/lease/grant", TTL=3000)["ID"]
         gateway(leader, "/v3/kv/put", key="bGVhc2VkL2tleQ==", value="dg==", lease=lease)
+        gateway(leader, "/v3/locks/guard", name="<i>deploy</i>", prefix="Zy8=")
+        streams = [urllib.request.urlopen(f"http://{leader.etcd}/v3/locks/hold",
+                                          json.dumps({"name": "<i>deploy</i>", "owner": owner, "session": lease}).encode())
+                   for owner in ("first", "second", "third")]
+        gateway(leader, "/v3/locks/break", name="<i>deploy</i>", who="ann", why="it <b>hangs</b>")
         subprocess.run([QUORATE, "bench", "put", "--endpoints", leader.etcd, "--conns", "2", "--seconds", "2", "--keys", "150"], check=True,
                        stdout=subprocess.DEVNULL)
         page = Page(f"http://{leader.admin}/", width=1250, height=1500)
@@ -77,7 +82,13 @@ def the_page_tells_of_members_traffic_keys_and_leases():
         assert cells(page, "keys")[1][1] == "<b>value 1</b>"
         wait_for("the lease", lambda: cells(page, "leases"))
         assert cells(page, "leases")[0][0] == f"{int(lease):x}" and cells(page, "leases")[0][3] == "leased/key", cells(page, "leases")
+        holder, waiter = wait_for("the lock", lambda: cells(page, "locks"))
+        assert holder[:4] == ["<i>deploy</i>", "holds", "exclusive", "second"] and holder[7] == "g/", holder
+        assert waiter[1:4] == ["waits, no. 1", "exclusive", "third"], waiter
+        assert cells(page, "incident-list")[0][3:] == ["ann", "it <b>hangs</b>"]
         shot(page, "status")
+        for stream in streams:
+            stream.close()
         assert page.errors == [], page.errors
         # A member that dies is told apart, on another's page.
         dead = next(member for member in cluster.members if member is not leader)

@@ -72,7 +72,7 @@ void AddLog(const wal::LogStats& stats, Exposition* out) {
   out->Gauge("quorate_log_segments", "log files on disk", static_cast<double>(stats.segments));
 }
 
-void AddMachine(const coord::Machine& machine, Exposition* out) {
+void AddMachine(coord::Machine& machine, Exposition* out) {
   const coord::Auth& auth = machine.auth();
   out->Gauge("quorate_auth_enabled", "1 when users and permissions are asked for", auth.enabled() ? 1 : 0);
   out->Gauge("quorate_auth_revision", "rises with every change of users and roles",
@@ -83,6 +83,8 @@ void AddMachine(const coord::Machine& machine, Exposition* out) {
   out->Gauge("quorate_keyspace_bytes", "keys and values with their retained history",
              static_cast<double>(machine.size_bytes()));
   out->Gauge("quorate_keyspace_in_use_bytes", "live keys and values", static_cast<double>(machine.size_in_use_bytes()));
+  out->Gauge("quorate_lock_holders", "tickets that hold a lock", static_cast<double>(machine.locks().holders()));
+  out->Gauge("quorate_lock_waiters", "tickets that wait for one", static_cast<double>(machine.locks().waiters()));
   out->Gauge("quorate_leases", "leases alive", static_cast<double>(machine.Leases().size()));
 }
 
