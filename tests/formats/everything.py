@@ -69,6 +69,21 @@ def fill_users(do: Do, life: str) -> None:
     do("auth/role/delete", {"role": f"{life}-gone"})
 
 
+def fill_locks(do: Do, life: str) -> None:
+    """From feature level 6 on."""
+    lease = do("lease/grant", {"TTL": str(20 * YEAR_SECONDS)})["ID"]
+    lock = {"name": f"{life}-lock", "session": lease}
+    for prefix in ("guarded", "no-more"):
+        do("locks/guard", {"name": lock["name"], "prefix": text(f"{life}/{prefix}/")})
+    do("locks/unguard", {"name": lock["name"], "prefix": text(f"{life}/no-more/"), "why": "a mistake"})
+    do("locks/acquire", {"name": lock["name"], "ttl_ms": 60_000, "owner": "hung"})
+    do("locks/break", {"name": lock["name"], "who": "operator", "why": "it hangs"})
+    for number in (1, 2, 4):
+        do("locks/acquire", {**lock, "call": number, "mode": "SEMAPHORE", "places": 3, "owner": "worker", "thread": number})
+    do("locks/renew", {**lock, "call": 1})
+    do("locks/release", {**lock, "call": 2})
+
+
 def fill_members(do: Do) -> None:
     """A member that joins and is removed before it ever runs; its address is a port that this script holds."""
     added = do("cluster/member/add", {"peerURLs": [f"http://127.0.0.1:{free_ports(1)[0]}"], "isLearner": True})

@@ -18,8 +18,8 @@ from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
 from everything import (PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,  # noqa: E402
                         feature_level, holdings, rows, text)
 
-# With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3.
-WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos")
+# With users, a token, an alarm, leases and removed members: of the released build, the first with commands of version 3, the first with locks.
+WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos", "level-6-zab")
 
 
 def check(cluster, expected):
