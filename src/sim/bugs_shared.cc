@@ -182,7 +182,7 @@ std::vector<SeededBug> LockBugs() {
        "a token must come from a counter that never repeats",
        {"model"}},
       {"lock_granted_again_after_snapshot",
-       "a state that is read from its rows takes holders for waiters",
+       "a state that is read from its rows has its holders in the queue as well",
        "what is derived from tables must be derived whole",
        {"model", "state-hash", "revision"}},
       {"lock_reader_overtakes_writer",

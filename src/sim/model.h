@@ -23,6 +23,7 @@ class Model {
   coord::CommandOutcome Execute(const coord::Command& command);
 
   Revision revision() const { return revision_; }
+  std::uint64_t time_ns() const { return time_ns_; }
   Revision compact_revision() const { return compacted_; }
   // Reads below the compact revision are answered too: a member that lags may still give them.
   coord::RangeResponse Range(const coord::RangeRequest& request) const;

@@ -78,6 +78,7 @@ Verdict ModelChecker::CheckLeases(const coord::Command& command, const std::map<
   if (!std::holds_alternative<coord::ExpireRequest>(command.body)) return std::nullopt;
   for (const auto& [id, lease] : before) {
     if (model_.leases().contains(id)) continue;
+    if (lease.deadline_ns > model_.time_ns()) continue;  // it went with its ticket, whose wait was over
     const std::uint64_t life = stamped_at_ns - lease_renewed_[id];
     const std::uint64_t ttl_ms = lease.ttl_ms != 0 ? lease.ttl_ms : static_cast<std::uint64_t>(lease.ttl) * 1000;
     if (life >= ttl_ms * kMillisecond / 1000 * kLifePermilleMin) continue;

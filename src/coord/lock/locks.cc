@@ -67,8 +67,7 @@ void Locks::Load() {
     if (lock == nullptr || !sessions_.Exists(read.session) || std::cmp_greater(read.id, timeline_.revision()))
       return false;
     if (read.token == 0 ? lock->holders.empty() : !Fits(read, *lock)) return false;
-    if (QUORATE_BUG(lock_granted_again_after_snapshot) && std::exchange(read.token, 0) != 0)
-      unsettled_.insert(read.lock);
+    if (QUORATE_BUG(lock_granted_again_after_snapshot)) locks_.at(read.lock).waiters.insert(read.id);
     free_.erase(lock->newest);
     const auto [kept, fresh] = tickets_.emplace(read.id, read);
     if (fresh) Index(kept->second);
