@@ -157,7 +157,7 @@ void AddLocks(MethodTable* table) {
   methods["quorate.v1.Locks/AwaitEnd"] = {.stream = kOfTicket<&LocksService::OpenAwaitEnd>};
   methods["quorate.v1.Locks/Renew"] = {.unary = kUnary<&Services::locks, &LocksService::Renew>};
   methods["quorate.v1.Locks/Release"] = {.unary = kUnary<&Services::locks, &LocksService::Release>};
-  methods["quorate.v1.Locks/Check"] = {.unary = kUnary<&Services::locks, &LocksService::Check>};
+  methods["quorate.v1.Locks/Check"] = {.unary = kUnary<&Services::locks, &LocksService::Check>, .learner_too = true};
   methods["quorate.v1.Locks/Guard"] = {.unary = kUnary<&Services::locks, &LocksService::Guard>};
   methods["quorate.v1.Locks/Unguard"] = {.unary = kUnary<&Services::locks, &LocksService::Unguard>};
   methods["quorate.v1.Locks/Break"] = {.unary = kUnary<&Services::locks, &LocksService::Break>};

@@ -22,9 +22,9 @@ bool IsOf(const SnapshotRow& row, Table table) {
 }
 
 bool IsOfGrants(const SnapshotRow& row) {
-  if (!IsOf(row, Table::kLock) || row.key.empty()) return false;
-  const auto kind = static_cast<coord::LockRow>(row.key.front());
-  return kind == coord::LockRow::kTicket || kind == coord::LockRow::kLock || kind == coord::LockRow::kForgotten;
+  const auto is = [&row](coord::LockRow kind) { return row.key.starts_with(static_cast<char>(kind)); };
+  const bool lasts = is(coord::LockRow::kGuard) || is(coord::LockRow::kIncident) || is(coord::LockRow::kCalls);
+  return IsOf(row, Table::kLock) && !lasts;
 }
 
 std::uint64_t HashOf(const SnapshotRow& row) {
