@@ -77,6 +77,9 @@ def the_page_tells_of_members_traffic_keys_and_leases():
         assert cells(page, "keys")[1][1] == "<b>value 1</b>"
         wait_for("the lease", lambda: cells(page, "leases"))
         assert cells(page, "leases")[0][0] == f"{int(lease):x}" and cells(page, "leases")[0][3] == "leased/key", cells(page, "leases")
+        put(cluster, "quorate/dtx/recovering", "by=n2\ndatabase=orders prepared=3 oldest=1000 for-people=2 missing=4 why=<b>down</b>\n")
+        wait_for("what recovery reports", lambda: cells(page, "databases") == [["orders", "3", "2", "4", "<b>down</b>"]])
+        assert "the oldest in doubt" in shown(page, "dtx-state")
         shot(page, "status")
         assert page.errors == [], page.errors
         # A member that dies is told apart, on another's page.

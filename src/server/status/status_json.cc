@@ -49,8 +49,11 @@ json::value Transactions(RecoveryReport& recovery) {
   if (report.by.empty()) return nullptr;
   json::array databases;
   for (const txn::DatabaseLine& line : report.databases) {
-    databases.push_back(json::object{
-        {"name", line.name}, {"prepared", line.prepared}, {"for_people", line.for_people}, {"trouble", line.trouble}});
+    databases.push_back(json::object{{"name", line.name},
+                                     {"prepared", line.prepared},
+                                     {"for_people", line.for_people},
+                                     {"missing", line.missing},
+                                     {"trouble", line.trouble}});
   }
   return json::object{
       {"by", report.by}, {"oldest_seconds", recovery.OldestSeconds()}, {"databases", std::move(databases)}};
