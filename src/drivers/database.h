@@ -54,7 +54,8 @@ class Database {
   virtual Result<std::vector<txn::Prepared>> ListPrepared() = 0;
   // NOT_FOUND: it says that there is none, which only a later list can prove.
   virtual Status End(const txn::Prepared& branch, bool commit) = 0;
-  virtual Result<std::unique_ptr<Session>> Open() = 0;
+  // `patience_seconds`: for each statement, in the place of kPatienceSeconds.
+  virtual Result<std::unique_ptr<Session>> Open(int patience_seconds) = 0;
 };
 
 std::unique_ptr<Database> MakePostgres(DatabaseConfig config);

@@ -11,6 +11,7 @@ namespace quorate::drivers {
 namespace {
 
 constexpr unsigned kUnknownXid = 1397;        // XAER_NOTA
+constexpr unsigned kWroteNothing = 1402;      // XA_RBROLLBACK: the server has dropped such a branch
 constexpr unsigned kConnectionErrors = 2000;  // and above: of the client library
 
 struct FreeConnection {
@@ -30,10 +31,10 @@ Status StatusOf(unsigned code, const char* why) {
   return code == kUnknownXid ? Status::NotFound(why) : Status::FailedPrecondition(why);
 }
 
-Result<Connection> Connect(const DatabaseConfig& config) {
+Result<Connection> Connect(const DatabaseConfig& config, int patience_seconds = kPatienceSeconds) {
   Connection connection(mysql_init(nullptr));
   if (connection == nullptr) return Status::ResourceExhausted("no memory for a connection");
-  const unsigned patience = kPatienceSeconds;
+  const auto patience = static_cast<unsigned>(patience_seconds);
   for (const mysql_option option : {MYSQL_OPT_CONNECT_TIMEOUT, MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT})
     mysql_optionsv(connection.get(), option, &patience);
   if (!config.ca_file.empty()) {
@@ -138,11 +139,12 @@ class MariaDb final : public Database {
   }
 
   Status End(const txn::Prepared& branch, bool commit) override {
-    return Run((commit ? "XA COMMIT " : "XA ROLLBACK ") + branch.raw).status();
+    const Status ended = Run((commit ? "XA COMMIT " : "XA ROLLBACK ") + branch.raw).status();
+    return connection_ != nullptr && mysql_errno(connection_.get()) == kWroteNothing ? Status::Ok() : ended;
   }
 
-  Result<std::unique_ptr<Session>> Open() override {
-    Result<Connection> connection = Connect(config_);
+  Result<std::unique_ptr<Session>> Open(int patience_seconds) override {
+    Result<Connection> connection = Connect(config_, patience_seconds);
     if (!connection.ok()) return connection.status();
     return std::unique_ptr<Session>(std::make_unique<MariaDbSession>(*std::move(connection)));
   }

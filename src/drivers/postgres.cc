@@ -1,5 +1,7 @@
 #include <libpq-fe.h>
+#include <poll.h>
 #include <quorate/postgresql.h>
+#include <sys/socket.h>
 
 #include <utility>
 
@@ -59,17 +61,41 @@ Result<Connection> Connect(const DatabaseConfig& config) {
   return connection;
 }
 
-Result<Rows> Ask(PGconn* connection, const Statement& statement) {
+// The last answer to what was sent. A server that stands still keeps no timeout, and its kernel answers every probe.
+Result<Rows> Receive(PGconn* connection, int patience_seconds) {
+  const auto give_up = [connection](const char* why) {
+    ::shutdown(PQsocket(connection), SHUT_RDWR);
+    return Status::Unavailable(why);
+  };
+  for (Rows last;;) {
+    while (PQisBusy(connection) == 1) {
+      pollfd socket{PQsocket(connection), POLLIN, 0};
+      if (::poll(&socket, 1, patience_seconds * 1'000) == 0) return give_up("it did not answer");
+      if (PQconsumeInput(connection) == 0) return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
+    }
+    Rows next(PQgetResult(connection));
+    if (next == nullptr) return last;
+    if (const ExecStatusType status = PQresultStatus(next.get()); status == PGRES_COPY_IN || status == PGRES_COPY_OUT)
+      return give_up("a step has no STDIN or STDOUT to COPY with");
+    last = std::move(next);
+  }
+}
+
+Result<Rows> Ask(PGconn* connection, const Statement& statement, int patience_seconds = kPatienceSeconds) {
   std::vector<const char*> values;
   values.reserve(statement.parameters.size());
   for (const std::string& value : statement.parameters) values.push_back(value.c_str());
-  Rows rows(PQexecParams(connection, statement.text.c_str(), static_cast<int>(values.size()), nullptr, values.data(),
-                         nullptr, nullptr, 0));
-  const ExecStatusType status = PQresultStatus(rows.get());
+  if (PQsendQueryParams(connection, statement.text.c_str(), static_cast<int>(values.size()), nullptr, values.data(),
+                        nullptr, nullptr, 0) == 0) {
+    return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
+  }
+  Result<Rows> rows = Receive(connection, patience_seconds);
+  if (!rows.ok()) return rows;
+  const ExecStatusType status = PQresultStatus(rows->get());
   if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK || status == PGRES_EMPTY_QUERY) return rows;
   const std::string why = Trimmed(PQerrorMessage(connection));
   if (PQstatus(connection) != CONNECTION_OK) return Status::Unavailable(why);
-  const char* const code = PQresultErrorField(rows.get(), PG_DIAG_SQLSTATE);
+  const char* const code = PQresultErrorField(rows->get(), PG_DIAG_SQLSTATE);
   if (code != nullptr && std::string_view(code) == "42704") return Status::NotFound(why);  // no such prepared one
   return Status::FailedPrecondition(why);
 }
@@ -90,13 +116,17 @@ std::string QuotedName(PGconn* connection, const std::string& name) {
 
 class PostgresSession final : public Session {
  public:
-  explicit PostgresSession(Connection connection) : connection_(std::move(connection)), branch_(connection_.get()) {}
+  PostgresSession(Connection connection, int patience_seconds)
+      : connection_(std::move(connection)), patience_seconds_(patience_seconds), branch_(connection_.get()) {}
 
   quorate::Database& branch() override { return branch_; }
-  Status Execute(const Statement& statement) override { return Ask(connection_.get(), statement).status(); }
+  Status Execute(const Statement& statement) override {
+    return Ask(connection_.get(), statement, patience_seconds_).status();
+  }
 
  private:
   const Connection connection_;
+  const int patience_seconds_;
   PostgreSql branch_;
 };
 
@@ -138,20 +168,23 @@ class Postgres final : public Database {
     Status connected = Run({"SELECT 1", {}}).status();
     if (!connected.ok()) return connected;
     // Only who prepared it may end it.
-    const Status role = Run({"SET ROLE " + QuotedName(connection_.get(), branch.owner), {}}).status();
+    const std::string owner = QuotedName(connection_.get(), branch.owner);
+    if (Status role = Run({"SET ROLE " + owner, {}}).status(); !role.ok()) {
+      if (connection_ == nullptr) return role;
+      return Status::FailedPrecondition(role.message() + ": say there GRANT " + owner + " TO " +
+                                        QuotedName(connection_.get(), PQuser(connection_.get())));
+    }
     Status ended =
-        role.ok()
-            ? Run({(commit ? "COMMIT PREPARED " : "ROLLBACK PREPARED ") + Quoted(connection_.get(), branch.raw), {}})
-                  .status()
-            : role;
+        Run({(commit ? "COMMIT PREPARED " : "ROLLBACK PREPARED ") + Quoted(connection_.get(), branch.raw), {}})
+            .status();
     if (connection_ != nullptr) (void)Run({"RESET ROLE", {}});
     return ended;
   }
 
-  Result<std::unique_ptr<Session>> Open() override {
+  Result<std::unique_ptr<Session>> Open(int patience_seconds) override {
     Result<Connection> connection = Connect(config_);
     if (!connection.ok()) return connection.status();
-    return std::unique_ptr<Session>(std::make_unique<PostgresSession>(*std::move(connection)));
+    return std::unique_ptr<Session>(std::make_unique<PostgresSession>(*std::move(connection), patience_seconds));
   }
 
  private:

@@ -24,8 +24,9 @@ namespace {
 using std::chrono::milliseconds;
 constexpr std::int64_t kPlaceSeconds = 15;
 constexpr std::uint64_t kRenewMs = 4'000;
-constexpr std::uint64_t kCheckMs = 60'000;  // between looks at what keeps a database from taking part
-constexpr std::uint64_t kLookMs = 1'000;    // between looks at what is to be told
+constexpr std::uint64_t kCheckMs = 60'000;      // between looks at what keeps a database from taking part
+constexpr std::uint64_t kLookMs = 1'000;        // between looks at what is to be told
+constexpr std::size_t kForgottenTogether = 32;  // four keys each; etcd takes 128 operations in a transaction
 
 struct Answered {
   std::uint64_t ticket = 0;
@@ -72,6 +73,11 @@ class Worker {
     asks_.push_back(std::move(ask));
     any_.notify_one();
   }
+  // Why the database cannot take part; empty: it can.
+  std::string obstacle() {
+    const std::lock_guard lock(mutex_);
+    return obstacle_;
+  }
 
  private:
   void Work() {
@@ -102,10 +108,12 @@ class Worker {
   }
   void Check() {
     if (dtx::WallMs() < checked_ms_ + kCheckMs) return;
-    checked_ms_ = dtx::WallMs();
     const Result<std::vector<std::string>> obstacles = database_->Obstacles();
     if (!obstacles.ok()) return;  // the list fails as well, and that is told
+    checked_ms_ = dtx::WallMs();
     for (const std::string& obstacle : *obstacles) LogWarn(name_ + " cannot take part: " + obstacle);
+    const std::lock_guard lock(mutex_);
+    obstacle_ = obstacles->empty() ? "" : obstacles->front();
   }
 
   const std::string name_;
@@ -115,6 +123,7 @@ class Worker {
   std::mutex mutex_;
   std::condition_variable any_;
   std::deque<txn::Ask> asks_;
+  std::string obstacle_;
   bool stopped_ = false;
   std::thread thread_;  // last: it uses the rest
 };
@@ -146,13 +155,7 @@ class Place {
     std::string text = EncodeReport(report);
     if (!held_ || text == report_) return;
     report_ = std::move(text);
-    etcdserverpb::TxnRequest tell;
-    etcdserverpb::Compare& ours = *tell.add_compare();
-    ours.set_key(std::string(txn::kReportKey));
-    ours.set_target(etcdserverpb::Compare::LEASE);
-    ours.set_lease(lease_);
-    Put(tell.add_success());
-    const auto told = store_.Txn(tell);
+    const auto told = store_.Txn(PutIfOurs());
     if (!told.ok() || !told->succeeded()) held_ = false;
   }
 
@@ -162,6 +165,15 @@ class Place {
     put.set_key(std::string(txn::kReportKey));
     put.set_value(report_);
     put.set_lease(lease_);
+  }
+  etcdserverpb::TxnRequest PutIfOurs() const {
+    etcdserverpb::TxnRequest request;
+    etcdserverpb::Compare& ours = *request.add_compare();
+    ours.set_key(std::string(txn::kReportKey));
+    ours.set_target(etcdserverpb::Compare::LEASE);
+    ours.set_lease(lease_);
+    Put(request.add_success());
+    return request;
   }
   bool Take() {
     if (lease_ == 0) {
@@ -179,10 +191,17 @@ class Place {
     absent.set_key(std::string(txn::kReportKey));
     absent.set_target(etcdserverpb::Compare::VERSION);
     Put(take.add_success());
+    // After a lost answer it may be ours already, and nobody else gets it while we renew its lease.
+    *take.add_failure()->mutable_request_txn() = PutIfOurs();
     const auto taken = store_.Txn(take);
-    if (!taken.ok()) Say("the store refuses: " + taken.status().message());
-    if (taken.ok()) Say(taken->succeeded() ? "looking after transactions" : "another one looks after transactions");
-    return taken.ok() && taken->succeeded();
+    if (!taken.ok()) {
+      Say("the store refuses: " + taken.status().message());
+      return false;
+    }
+    const bool ours =
+        taken->succeeded() || (taken->responses_size() == 1 && taken->responses(0).response_txn().succeeded());
+    Say(ours ? "looking after transactions" : "another one looks after transactions");
+    return ours;
   }
   void Say(std::string what) {
     if (what == said_) return;
@@ -221,7 +240,13 @@ txn::Answer AskLedger(client::LedgerClient& ledger, const txn::Question& what, s
     writes.push_back(txn::NoteEnded(note->entry, dtx::WallMs()));
   if (const auto* close = std::get_if<txn::AskClose>(&what)) writes.push_back(txn::Close(close->entry));
   if (const auto* forget = std::get_if<txn::AskForget>(&what)) {
-    for (const txn::Entry& entry : forget->entries) writes.push_back(txn::Forget(entry));
+    // Where one of them has changed, the others are read again later.
+    for (std::size_t i = 0; i < forget->entries.size(); ++i) {
+      txn::StoreTransaction& all = i % kForgottenTogether == 0 ? writes.emplace_back() : writes.back();
+      const txn::StoreTransaction one = txn::Forget(forget->entries[i]);
+      all.guards.insert(all.guards.end(), one.guards.begin(), one.guards.end());
+      all.writes.insert(all.writes.end(), one.writes.begin(), one.writes.end());
+    }
   }
   for (const txn::StoreTransaction& write : writes) {
     if (const Result<bool> ran = ledger.Write(write); !ran.ok()) return ran.status();
@@ -229,7 +254,7 @@ txn::Answer AskLedger(client::LedgerClient& ledger, const txn::Question& what, s
   return std::monostate();
 }
 
-// Says what a person has to see, once.
+// Says what a person has to see: once, and every minute what a database does not do.
 class Reporter {
  public:
   void Say(const std::map<std::string, txn::DatabaseReport>& reports) {
@@ -237,6 +262,12 @@ class Reporter {
     for (const auto& [name, report] : reports) {
       if (!report.trouble.empty()) now.insert(name + ": " + report.trouble);
       if (!report.refusal.empty()) now.insert(name + " does not let go of a branch: " + report.refusal);
+    }
+    if (dtx::WallMs() >= repeated_ms_ + kCheckMs) {
+      repeated_ms_ = dtx::WallMs();
+      for (const std::string& line : now) said_.erase(line);
+    }
+    for (const auto& [name, report] : reports) {
       for (const txn::Prepared& stray : report.strays) {
         now.insert(name + " holds " + stray.raw + " of a transaction that the store does not know (" +
                    stray.name->transaction +
@@ -261,6 +292,7 @@ class Reporter {
 
  private:
   std::set<std::string> said_;
+  std::uint64_t repeated_ms_ = 0;
 };
 
 }  // namespace
@@ -313,7 +345,11 @@ void Recover(client::EtcdClient& store, const std::string& name, const std::vect
     if (dtx::WallMs() < looked_ms + kLookMs) continue;
     looked_ms = dtx::WallMs();
     reporter.Say(recovery->reports());
-    place.Tell(txn::MakeReport(name, recovery->reports()));
+    txn::Report report = txn::MakeReport(name, recovery->reports());
+    for (txn::DatabaseLine& line : report.databases) {
+      if (line.trouble.empty()) line.trouble = workers.at(line.name)->obstacle();
+    }
+    place.Tell(report);
   }
 }
 

@@ -10,6 +10,7 @@
 #include "drivers/recoverer.h"
 #include "dtx/host.h"
 #include "dtx/wire.h"
+#include "txn/retention.h"
 #include "txn/two_phase.h"
 
 namespace quorate::drivers {
@@ -29,6 +30,22 @@ struct Part {
     return kSaid[static_cast<std::size_t>(answer.word)];
   }
 };
+
+// Of all that the steps ask for, each text behind its length.
+std::string DigestOf(const Steps& steps) {
+  std::string all = dtx::Digest(steps.keys);
+  const auto add = [&all](char kind, const std::string& text) {
+    all += kind + std::to_string(text.size()) + ":" + text;
+  };
+  for (const Steps::OfDatabase& one : steps.databases) {
+    add('d', one.database);
+    for (const Statement& statement : one.statements) {
+      add('s', statement.text);
+      for (const std::string& parameter : statement.parameters) add('p', parameter);
+    }
+  }
+  return txn::DigestOf(all);
+}
 
 class Runner {
  public:
@@ -89,7 +106,11 @@ class Runner {
 
   DatabaseAnswer Work(Part* part) {
     const auto no = [](const Status& status) { return DatabaseAnswer{DatabaseAnswer::Word::kNo, status.message()}; };
-    Result<std::unique_ptr<Session>> session = part->database->Open();
+    const Result<std::vector<std::string>> obstacles = part->database->Obstacles();
+    if (!obstacles.ok()) return no(obstacles.status());
+    if (!obstacles->empty()) return no(Status::FailedPrecondition(obstacles->front()));
+    // Longer than the limit, at which the database gives up in its own words.
+    Result<std::unique_ptr<Session>> session = part->database->Open(static_cast<int>(options_.limit_ms / 1'000) + 2);
     if (!session.ok()) return no(session.status());
     part->session = *std::move(session);
     const txn::BranchName& name = part->name;
@@ -98,15 +119,29 @@ class Runner {
                                        std::chrono::milliseconds(options_.limit_ms)})();
     if (started.word != DatabaseAnswer::Word::kYes) return started;
     for (const Statement& statement : part->steps->statements) {
-      if (const Status done = part->session->Execute(statement); !done.ok()) return no(done);
+      const Status done = part->session->Execute(statement);
+      if (done.ok()) continue;
+      part->session.reset();  // its locks go now, however long the other databases work
+      return no(done);
     }
     return {};
   }
 
+  Result<txn::Entry> Begin() {
+    const std::uint64_t now_ms = dtx::WallMs();
+    RETURN_IF_ERROR(txn::MayBegin(id_, now_ms));
+    Result<txn::Entry> begun = ledger_.Begin({id_, names_, now_ms, now_ms + options_.limit_ms, !options_.id.empty()});
+    if (!begun.ok() || begun->outcome != txn::Outcome::kCommit) return begun;
+    // A person's outcome has no digest; that of a program, or of an older build, is of the keys alone.
+    const std::string& digest = begun->digest;
+    if (digest.empty() || digest == DigestOf(steps_) || digest == dtx::Digest(steps_.keys)) return begun;
+    return Status(StatusCode::kAlreadyExists, "transaction " + id_ + " committed something else: use another id");
+  }
+
   void AskLedger(const txn::Order& order, txn::TwoPhase* core) {
     if (order.step == txn::Step::kBegin) {
-      const Result<txn::Entry> begun =
-          ledger_.Begin({id_, names_, dtx::WallMs(), dtx::WallMs() + options_.limit_ms, !options_.id.empty()});
+      const Result<txn::Entry> begun = Begin();
+      refused_ = !begun.ok() && !options_.id.empty();
       if (!begun.ok()) why_ = begun.status().message();
       if (begun.ok() && begun->outcome != txn::Outcome::kOpen) why_ = "it was decided before";
       if (!why_.empty()) {
@@ -123,7 +158,7 @@ class Runner {
                                    .attempt = attempt_,
                                    .wanted = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort,
                                    .with_program = commit,
-                                   .digest = commit ? dtx::Digest(steps_.keys) : "",
+                                   .digest = commit ? DigestOf(steps_) : "",
                                    .why = commit ? "" : "a database said no",
                                    .now_ms = dtx::WallMs()};
     const auto decided = ledger_.Decide(arguments, commit ? &steps_.keys : nullptr);
@@ -143,6 +178,7 @@ class Runner {
       if (!part.why.empty()) std::fprintf(stderr, "%s: %s\n", name.c_str(), part.why.c_str());
     }
     if (!why_.empty()) std::fprintf(stderr, "%s\n", why_.c_str());
+    if (refused_) return 2;
     switch (outcome) {
       case txn::Outcome::kCommit:
         std::puts("committed");
@@ -165,6 +201,7 @@ class Runner {
   std::vector<std::string> names_;
   std::map<std::string, Part> parts_;
   std::string why_;
+  bool refused_ = false;  // an id that others may have used has not begun: nothing can be said of its outcome
   txn::Outcome before_ = txn::Outcome::kOpen;
 };
 

@@ -3,16 +3,19 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
 #include <initializer_list>
 #include <iterator>
 #include <optional>
+#include <sstream>
 #include <string_view>
 #include <utility>
 
 #include "base/text.h"
+#include "txn/ledger.h"
 #include "txn/names.h"
 
 namespace quorate::drivers {
@@ -127,6 +130,23 @@ void ReadCompare(Reader& reader, const toml::table& table, etcdserverpb::Compare
   }
 }
 
+// As people write it out of habit. PostgreSQL would do so, whatever becomes of the other steps.
+bool EndsTransaction(std::string sql) {
+  for (char& c : sql) c = c == ';' ? ' ' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  std::string first;
+  std::istringstream(sql) >> first;
+  return first == "COMMIT" || first == "END" || first == "ABORT" ||
+         (first == "ROLLBACK" && sql.find(" TO ") == std::string::npos);
+}
+
+std::string ReadWrittenKey(Reader& reader, const toml::table& table, const std::string& step) {
+  std::string key = reader.Text(table, "key");
+  if (key.empty()) reader.Wrong(table, "a " + step + " wants a key");
+  if (key.starts_with(txn::kLedgerPrefix))
+    reader.Wrong(table, "keys below " + std::string(txn::kLedgerPrefix) + " hold the outcomes of transactions");
+  return key;
+}
+
 void ReadStatement(Reader& reader, const toml::table& table, const std::vector<DatabaseConfig>& databases,
                    Steps* steps) {
   reader.OnlyThese(table, {"database", "sql", "parameters"});
@@ -135,6 +155,8 @@ void ReadStatement(Reader& reader, const toml::table& table, const std::vector<D
     reader.Wrong(table, "there is no database \"" + name + "\" in the file of databases");
   Statement statement{reader.Text(table, "sql"), {}};
   if (statement.text.empty()) reader.Wrong(table, "a statement wants sql = \"...\"");
+  if (EndsTransaction(statement.text))
+    reader.Wrong(table, "all steps commit or roll back together: leave this one out");
   if (const toml::node* const parameters = table.get("parameters")) {
     if (const toml::array* const list = parameters->as_array()) {
       for (const toml::node& one : *list) statement.parameters.push_back(reader.Text(one, "a parameter"));
@@ -195,12 +217,11 @@ Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfi
       } else if (kind == "put") {
         reader->OnlyThese(*table, {"key", "value"});
         etcdserverpb::PutRequest& put = *steps.keys.add_success()->mutable_request_put();
-        put.set_key(reader->Text(*table, "key"));
+        put.set_key(ReadWrittenKey(*reader, *table, "put"));
         put.set_value(reader->Text(*table, "value"));
-        if (put.key().empty()) reader->Wrong(*table, "a put wants a key");
       } else if (kind == "delete") {
         reader->OnlyThese(*table, {"key"});
-        steps.keys.add_success()->mutable_request_delete_range()->set_key(reader->Text(*table, "key"));
+        steps.keys.add_success()->mutable_request_delete_range()->set_key(ReadWrittenKey(*reader, *table, "delete"));
       }
     }
   }

@@ -16,7 +16,10 @@ constexpr std::string_view kOutcomePart = "/outcome";
 constexpr std::string_view kEndedPart = "/ended";
 
 std::string Below(std::string_view name) {
-  return std::string(kLedgerPrefix).append(name);
+  std::string key;
+  key.reserve(kLedgerPrefix.size() + name.size() + kTransactionIdMax + 3 + kOutcomePart.size());  // for what follows
+  key.append(kLedgerPrefix).append(name);
+  return key;
 }
 const std::string& ServiceKey() {
   static const std::string& key = *new std::string(Below("service"));

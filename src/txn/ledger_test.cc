@@ -205,6 +205,12 @@ TEST_F(LedgerTest, WhoHasAnOldIdentityIsTold) {
 // ---- Recovery, where a person is needed
 
 struct RecoveryTest : LedgerTest {
+  static constexpr std::size_t kPage = 3;
+  std::vector<Entry> Behind(const std::string& id) {
+    std::vector<StoredValue> found;
+    store.Read(AllEntries(id), &found);
+    return ParseEntries(found);
+  }
   Prepared Branch(const std::string& id) {
     const BranchName name{who().service, id, 1, "a"};
     return {PostgresName(name), "", name};
@@ -217,6 +223,7 @@ struct RecoveryTest : LedgerTest {
         Answer answer = std::monostate();
         if (const auto* list = std::get_if<AskPrepared>(&ask.what))
           answer = list->database == "a" ? prepared : std::vector<Prepared>();
+        if (away && std::holds_alternative<AskPrepared>(ask.what)) answer = Status::Unavailable("connection refused");
         if (const auto* note = std::get_if<AskNoteEnded>(&ask.what)) store.Run(NoteEnded(note->entry, now_ms));
         if (const auto* close = std::get_if<AskClose>(&ask.what)) store.Run(Close(close->entry));
         if (std::holds_alternative<AskEntries>(ask.what) || std::holds_alternative<AskOpen>(ask.what)) {
@@ -224,12 +231,21 @@ struct RecoveryTest : LedgerTest {
           store.Read(AllEntries(""), &found);
           answer = ParseEntries(found);
         }
+        if (const auto* oldest = std::get_if<AskOldest>(&ask.what)) {
+          std::vector<Entry> page = Behind(oldest->after);
+          if (page.size() > kPage) page.resize(kPage);
+          answer = page;
+        }
+        if (const auto* forget = std::get_if<AskForget>(&ask.what)) {
+          for (const Entry& entry : forget->entries) store.Run(Forget(entry));
+        }
         if (const auto* end = std::get_if<AskEnd>(&ask.what)) ends.push_back(*end);
         recovery->On(ask.ticket, answer, now_ms);
       }
     }
     return ends;
   }
+  bool away = false;  // the databases
 };
 
 TEST_F(RecoveryTest, ABranchThatTheLedgerDoesNotKnowIsShownAndLeftAlone) {
@@ -299,6 +315,32 @@ TEST_F(RecoveryTest, UntilItsLimitATransactionIsItsPrograms) {
   Recovery recovery(who().service, 0, {"a"}, {});
   EXPECT_THAT(Look(&recovery, {Branch(kId)}, 999), testing::IsEmpty());
   EXPECT_THAT(Look(&recovery, {Branch(kId)}, 999 + 5'000), testing::SizeIs(1));
+}
+
+TEST_F(RecoveryTest, OutcomesAreForgottenAsFastAsTheyCome) {
+  constexpr std::size_t kBetweenLooks = 5 * kPage;
+  Recovery recovery(who().service, 0, {"a"}, {.interval_ms = 1'000, .retention_ms = 4'000, .page = kPage});
+  for (std::uint64_t look = 0; look < 20; ++look) {
+    const std::uint64_t now_ms = *MadeAtMs(kId) + look * 1'000;
+    for (std::size_t i = 0; i < kBetweenLooks; ++i) {
+      const std::string id = std::to_string(now_ms) + "-" + std::to_string(i);
+      ASSERT_TRUE(Start(id, {"a"}).result().ok());
+      ASSERT_TRUE(::quorate::txn::Run(&store, Decide(who(), {.id = id, .now_ms = now_ms})).result().ok());
+    }
+    Look(&recovery, {}, now_ms);
+  }
+  EXPECT_GE(Behind("").size(), 4 * kBetweenLooks);
+  EXPECT_LE(Behind("").size(), 6 * kBetweenLooks);
+}
+
+TEST_F(RecoveryTest, AnOutcomeWaitsForADatabaseThatIsAwayForDays) {
+  ASSERT_TRUE(Start(kId, {"a"}).result().ok());
+  ASSERT_TRUE(Commit().result().ok());
+  Recovery recovery(who().service, 0, {"a"}, {});
+  std::uint64_t now_ms = 0;
+  for (away = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) Look(&recovery, {}, now_ms);
+  away = false;
+  EXPECT_THAT(Look(&recovery, {Branch(kId)}, now_ms), testing::ElementsAre(testing::Field(&AskEnd::commit, true)));
 }
 
 TEST_F(RecoveryTest, ADatabaseThatDoesNotAnswerHoldsUpNoOther) {

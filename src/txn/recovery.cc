@@ -10,6 +10,8 @@
 namespace quorate::txn {
 namespace {
 
+constexpr std::size_t kPagesMax = 50;  // of what waits to be forgotten
+
 bool Has(const std::vector<std::string>& names, const std::string& name) {
   return std::find(names.begin(), names.end(), name) != names.end();
 }
@@ -223,12 +225,19 @@ void Recovery::FollowPerson(const Entry& entry, std::uint64_t now_ms) {
 
 void Recovery::OnOldest(const std::vector<Entry>& entries, std::uint64_t now_ms) {
   // What cannot go, since its database is away, holds up nothing behind it.
-  oldest_after_ = entries.size() < options_.page ? "" : entries.back().id;
+  // Ids begin with their time: behind a young one nothing is old.
+  const bool more =
+      entries.size() >= options_.page && MadeAtMs(entries.back().id).value_or(0) + options_.retention_ms <= now_ms;
+  oldest_after_ = more ? entries.back().id : "";
+  const std::size_t before = candidates_.size();
   for (const Entry& entry : entries) {
     const std::uint64_t over = std::max(entry.decided_ms, entry.ended_ms);
     if (entry.outcome == Outcome::kOpen || now_ms < over + options_.retention_ms || FromBefore(entry)) continue;
     candidates_.push_back({entry, count_});
   }
+  // Programs may decide many pages between two looks, and as many have to go.
+  if (more && candidates_.size() > before && candidates_.size() < kPagesMax * options_.page)
+    Put(AskOldest{oldest_after_});
 }
 
 bool Recovery::HasEnded(const Candidate& candidate) const {

@@ -11,12 +11,12 @@
 #include "frontend/etcd/errors.h"
 #include "quorate/transactions.pb.h"
 #include "txn/names.h"
+#include "txn/retention.h"
 
 namespace quorate::frontend::etcd {
 namespace {
 
 constexpr int kStaleMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
-constexpr std::uint64_t kFutureMs = 3'600'000;  // by which a caller's clock may be ahead
 constexpr std::int64_t kLimitMaxMs = 3'600'000;
 constexpr std::size_t kDatabasesMax = 32;
 constexpr std::int64_t kPage = 1'000;
@@ -125,12 +125,7 @@ class BeginCall final : public LedgerRequest<quorate::v1::BeginRequest> {
     const std::uint64_t now = service_.now_ms();
     if (request_.id().empty()) request_.set_id(txn::MakeTransactionId(now, service_.random().Next()));
     if (Status good = CheckId(request_.id()); !good.ok()) return good;
-    const std::uint64_t made = *txn::MadeAtMs(request_.id());
-    if (made + kTransactionRetentionMs < now) {
-      return Status::FailedPrecondition("transaction " + request_.id() +
-                                        " is expired: what became of it is not known any more");
-    }
-    if (made > now + kFutureMs) return Status::InvalidArgument("the id " + request_.id() + " is of the future");
+    RETURN_IF_ERROR(txn::MayBegin(request_.id(), now));
     if (request_.limit_ms() < 0 || request_.limit_ms() > kLimitMaxMs)
       return Status::InvalidArgument("limit_ms is at most " + std::to_string(kLimitMaxMs));
     databases_.assign(request_.databases().begin(), request_.databases().end());

@@ -22,8 +22,6 @@
 
 namespace quorate::frontend::etcd {
 
-// How long an outcome is kept at least; recovery forgets later than Begin refuses an id.
-inline constexpr std::uint64_t kTransactionRetentionMs = 23 * 3'600'000;
 inline constexpr std::uint64_t kTransactionLimitMs = 30'000;  // unless Begin names another one
 
 class TransactionsService {
