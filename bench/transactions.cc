@@ -4,7 +4,7 @@
 //   transactions_bench STORE POSTGRESQL MARIADB_PORT CLIENTS SECONDS ROUNDS
 //
 // Each client has a connection to either database and an account of its own there. Rounds alternate. One line for each:
-// "alone|decided|put OPERATIONS_PER_SECOND MEDIAN_MS".
+// "alone|session|transaction|put OPERATIONS_PER_SECOND MEDIAN_MS"; the middle two are decided, with such Timeouts.
 #include <quorate/mariadb.h>
 #include <quorate/postgresql.h>
 
@@ -13,6 +13,7 @@
 #include <chrono>
 #include <cstdio>
 #include <functional>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -42,8 +43,16 @@ class Account {
     mysql_close(my_);
   }
 
+  // A round begins with sessions as the databases make them: the floor pays for no timeout.
+  void Reset(quorate::Timeouts timeouts) {
+    Both("RESET ALL",
+         "SET idle_transaction_timeout = DEFAULT, lock_wait_timeout = DEFAULT, innodb_lock_wait_timeout = DEFAULT");
+    orders_.emplace(pg_, timeouts);
+    stock_.emplace(my_, timeouts);
+  }
+
   void Decided() {
-    auto transfer = quorate::Transaction::Begin(store_, {{"orders", orders_}, {"stock", stock_}}).value();
+    auto transfer = quorate::Transaction::Begin(store_, {{"orders", *orders_}, {"stock", *stock_}}).value();
     Move();
     const quorate::Ended ended = transfer.Commit(quorate::Txn().Then(quorate::Put{"transfer/" + number_, "done"}));
     Expect(ended.committed(), ended.why);
@@ -80,11 +89,13 @@ class Account {
   const std::string number_;
   PGconn* const pg_;
   MYSQL* const my_;
-  quorate::PostgreSql orders_{pg_};
-  quorate::MariaDb stock_{my_};
+  std::optional<quorate::PostgreSql> orders_;
+  std::optional<quorate::MariaDb> stock_;
 };
 
-void Round(const char* name, std::vector<std::unique_ptr<Account>>& accounts, double seconds, void (Account::*act)()) {
+void Round(const char* name, std::vector<std::unique_ptr<Account>>& accounts, double seconds, void (Account::*act)(),
+           quorate::Timeouts timeouts = {}) {
+  for (const auto& account : accounts) account->Reset(timeouts);
   std::vector<std::vector<double>> took(accounts.size());
   std::vector<std::thread> threads;
   const auto end = Clock::now() + std::chrono::duration<double>(seconds);
@@ -114,10 +125,10 @@ int main(int argc, char** argv) {
   std::vector<std::unique_ptr<Account>> accounts;
   for (int i = 1; i <= std::stoi(argv[4]); ++i)
     accounts.push_back(std::make_unique<Account>(store, argv[2], std::stoi(argv[3]), i));
-  for (const auto& account : accounts) account->Decided();
   for (int round = std::stoi(argv[6]); round > 0; --round) {
     Round("alone", accounts, std::stod(argv[5]), &Account::Alone);
-    Round("decided", accounts, std::stod(argv[5]), &Account::Decided);
+    Round("session", accounts, std::stod(argv[5]), &Account::Decided, quorate::Timeouts::kOfSession);
+    Round("transaction", accounts, std::stod(argv[5]), &Account::Decided, quorate::Timeouts::kOfTransaction);
     Round("put", accounts, std::stod(argv[5]) / 4, &Account::Put);
   }
 }

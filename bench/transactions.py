@@ -47,9 +47,11 @@ def measure(store: typing.Any, orders: databases.Postgres, stock: databases.Mari
 def rows(store: typing.Any, orders: databases.Postgres, stock: databases.MariaDb, arguments: argparse.Namespace) -> typing.Iterator[str]:
     for clients in arguments.clients:
         figures = measure(store, orders, stock, clients, arguments)
-        (decided, took), (alone, took_alone), (_, put) = figures["decided"], figures["alone"], figures["put"]
-        yield (f"| {clients} | {decided:,.0f} | {alone:,.0f} | {decided / alone:.2f} | {took:.2f} | {took_alone:.2f} | "
-               f"{(took - took_alone) / put:.1f} |")
+        (alone, took_alone), (_, put) = figures["alone"], figures["put"]
+        for timeouts in ("session", "transaction"):
+            decided, took = figures[timeouts]
+            yield (f"| {clients} | {timeouts} | {decided:,.0f} | {alone:,.0f} | {decided / alone:.2f} | {took:.2f} | {took_alone:.2f} | "
+                   f"{(took - took_alone) / put:.1f} |")
 
 
 def main() -> int:
@@ -79,8 +81,8 @@ def main() -> int:
         f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/transactions.py{''.join(' ' + a for a in sys.argv[1:])}`: "
         f"{arguments.rounds} rounds of {arguments.seconds:g} s. {servers.machine()}; a 200-byte append with fdatasync took {probe:.0f} us, and "
         f"{os.getloadavg()[0]:.0f} processes were busy at the end.", "",
-        "| clients | transfers/s | without a coordinator | ratio | median ms | without a coordinator | longer by so many puts |",
-        "|---|---|---|---|---|---|---|", *table])
+        "| clients | timeouts of the | transfers/s | without a coordinator | ratio | median ms | without a coordinator | longer by so many puts |",
+        "|---|---|---|---|---|---|---|---|", *table])
     if arguments.no_write:
         print(text)
     else:

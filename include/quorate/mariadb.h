@@ -6,7 +6,7 @@
 //  1. Nothing waits longer than the transaction's limit. A connection without an answer is shut down, and of no more
 //  use.
 //  2. While a branch is prepared the server keeps its connection for no longer than that: as long as it lives, nobody
-//     else can end the branch. Afterwards the session's timeouts are what they were.
+//     else can end the branch. Afterwards the session's timeouts are what they were, unless Timeouts says otherwise.
 #pragma once
 
 #include <mysql.h>
@@ -19,25 +19,35 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace quorate {
 
 class MariaDb final : public Database {
  public:
-  explicit MariaDb(MYSQL* connection) : connection_(connection) {}
+  explicit MariaDb(MYSQL* connection, Timeouts timeouts = Timeouts::kOfTransaction)
+      : connection_(connection), timeouts_(timeouts) {}
 
   Answer Start(const Branch& branch) override {
     limit_ = branch.limit;
     name_ = XaName(branch.xa_global, branch.xa_qualifier, branch.xa_format);
-    const auto seconds = std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(limit_).count());
-    const std::string limit = std::to_string(seconds);
-    // Two transactions that wait for each other in two databases: neither sees it. One gives up before the limit.
-    const std::string patience = std::to_string((seconds + 1) / 2);
-    return Ask(
-        "SET @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, "
-        "@quorate_row = @@innodb_lock_wait_timeout, SESSION wait_timeout = " +
-        limit + ", SESSION lock_wait_timeout = " + patience + ", SESSION innodb_lock_wait_timeout = " + patience +
-        "; XA START " + name_);
+    const std::string start = "XA START " + name_;
+    if (timeouts_ == Timeouts::kOfTransaction) {
+      return Ask(
+          "SET @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, "
+          "@quorate_row = @@innodb_lock_wait_timeout, " +
+          TimeoutsWith("wait_timeout") + "; " + start);
+    }
+    const Session session{mysql_thread_id(connection_), limit_};
+    if (session == set_) return Ask(start);
+    // These end no connection that rests between transactions. The one for writers would come first.
+    return [this, session,
+            begun = Ask("SET SESSION idle_write_transaction_timeout = 0, " + TimeoutsWith("idle_transaction_timeout") +
+                        "; " + start)] {
+      DatabaseAnswer answer = begun();
+      set_ = answer.word == Word::kYes ? session : Session();
+      return answer;
+    };
   }
   Answer Prepare() override {
     if ((connection_->server_status & SERVER_STATUS_IN_TRANS_READONLY) == 0)
@@ -48,13 +58,13 @@ class MariaDb final : public Database {
       return answer;
     };
   }
-  Answer Commit() override { return Ask(kRestore + "XA COMMIT " + name_); }
+  Answer Commit() override { return Ask(Restore() + "XA COMMIT " + name_); }
   Answer RollBack() override {
     // From whatever state it is in.
-    return Ask("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + kRestore + "XA END " + name_ +
+    return Ask("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + Restore() + "XA END " + name_ +
                "; XA ROLLBACK " + name_);
   }
-  Answer CommitAlone() override { return Ask(kRestore + "XA END " + name_ + "; XA COMMIT " + name_ + " ONE PHASE"); }
+  Answer CommitAlone() override { return Ask(Restore() + "XA END " + name_ + "; XA COMMIT " + name_ + " ONE PHASE"); }
 
   // As XA's statements take it; any bytes may stand in the first two.
   static std::string XaName(std::string_view global, std::string_view qualifier, std::int64_t format) {
@@ -63,13 +73,26 @@ class MariaDb final : public Database {
 
  private:
   using Word = DatabaseAnswer::Word;
-  inline static const std::string kRestore =
-      "SET SESSION wait_timeout = @quorate_wait, SESSION lock_wait_timeout = @quorate_lock, "
-      "SESSION innodb_lock_wait_timeout = @quorate_row; ";
+  using Session = std::pair<unsigned long, std::chrono::milliseconds>;  // the server's number for it, and a limit
 
-  // Several statements in one go, until one fails. Sends at once.
+  // `idle`: the variable by which the server ends a connection that says nothing.
+  std::string TimeoutsWith(const std::string& idle) const {
+    const auto seconds = std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(limit_).count());
+    // Two transactions that wait for each other in two databases: neither sees it. One gives up before the limit.
+    const std::string patience = std::to_string((seconds + 1) / 2);
+    return "SESSION " + idle + " = " + std::to_string(seconds) + ", SESSION lock_wait_timeout = " + patience +
+           ", SESSION innodb_lock_wait_timeout = " + patience;
+  }
+  std::string Restore() const {
+    if (timeouts_ == Timeouts::kOfSession) return "";
+    return "SET SESSION wait_timeout = @quorate_wait, SESSION lock_wait_timeout = @quorate_lock, "
+           "SESSION innodb_lock_wait_timeout = @quorate_row; ";
+  }
+
+  // One statement, or several in one go, until one fails. Sends at once.
   Answer Ask(const std::string& statements) {
-    const std::string text = "BEGIN NOT ATOMIC " + statements + "; END";
+    const bool several = statements.find(';') != std::string::npos;  // names are hexadecimal
+    const std::string text = several ? "BEGIN NOT ATOMIC " + statements + "; END" : statements;
     if (mysql_send_query(connection_, text.data(), text.size()) != 0) return Now(Failure());
     return [this, until = std::chrono::steady_clock::now() + limit_]() -> DatabaseAnswer {
       const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - std::chrono::steady_clock::now()).count();
@@ -97,6 +120,8 @@ class MariaDb final : public Database {
   }
 
   MYSQL* const connection_;
+  const Timeouts timeouts_;
+  Session set_;  // whose timeouts are set, and for what
   std::string name_;
   std::chrono::milliseconds limit_{0};
 };

@@ -8,6 +8,7 @@
 //  use.
 #pragma once
 
+#include <libpq-events.h>
 #include <libpq-fe.h>
 #include <poll.h>
 #include <quorate/transaction.h>
@@ -23,7 +24,10 @@ namespace quorate {
 
 class PostgreSql final : public Database {
  public:
-  explicit PostgreSql(PGconn* connection) : connection_(connection) {}
+  explicit PostgreSql(PGconn* connection, Timeouts timeouts = Timeouts::kOfTransaction)
+      : connection_(connection), timeouts_(timeouts) {
+    PQregisterEventProc(connection_, NoteWrites, "quorate", nullptr);  // refused where it is there already
+  }
 
   Answer Start(const Branch& branch) override {
     branch_ = branch;
@@ -31,17 +35,23 @@ class PostgreSql final : public Database {
     if (PQstatus(connection_) != CONNECTION_OK) return Now(Refused());
     if (PQtransactionStatus(connection_) != PQTRANS_IDLE)
       return Now({Word::kNo, "the connection is in a transaction of its own"});
-    // Two transactions that wait for each other in two databases: neither sees it. One gives up before the limit.
-    const std::string limit = std::to_string(branch.limit.count());
     started_ = true;
-    return Ask("BEGIN; SET LOCAL lock_timeout = " + std::to_string(branch.limit.count() / 2 + 1) +
-               "; SET LOCAL statement_timeout = " + limit +
-               "; SET LOCAL idle_in_transaction_session_timeout = " + limit);
+    PQsetInstanceData(connection_, NoteWrites, nullptr);
+    if (timeouts_ == Timeouts::kOfTransaction) return Ask("BEGIN" + SetTimeouts("LOCAL"));
+    const Session session{PQbackendPID(connection_), branch.limit};
+    if (session == set_) return Ask("BEGIN");
+    return [this, session, begun = Ask("BEGIN" + SetTimeouts("SESSION") + "; COMMIT; BEGIN")] {
+      DatabaseAnswer answer = begun();
+      set_ = answer.word == Word::kYes ? session : Session();
+      return answer;
+    };
   }
 
   Answer Prepare() override {
     if (!InTransaction()) return Now(Refused());
     prepared_ = true;
+    if (PQinstanceData(connection_, NoteWrites) != nullptr)
+      return Ask("PREPARE TRANSACTION " + Name(), "PREPARE TRANSACTION");
     wrote_ = false;
     Answer prepared = Ask("SELECT pg_current_xact_id_if_assigned() IS NOT NULL; PREPARE TRANSACTION " + Name(),
                           "PREPARE TRANSACTION");
@@ -68,6 +78,26 @@ class PostgreSql final : public Database {
     void operator()(PGresult* rows) const { PQclear(rows); }
   };
   using Rows = std::unique_ptr<PGresult, FreeRows>;
+  using Session = std::pair<int, std::chrono::milliseconds>;  // the server's process, and a limit
+
+  // Sees the answers to the program's statements, and marks the connection when one tells of changed rows: then the
+  // server need not be asked whether the branch only read. It knows no object, since it stays with the connection.
+  static int NoteWrites(PGEventId event, void* about, void* /*given*/) {
+    if (event != PGEVT_RESULTCREATE) return 1;
+    const auto& [connection, answer] = *static_cast<PGEventResultCreate*>(about);
+    const std::string_view tag = PQcmdStatus(answer);
+    if ((tag.starts_with("INSERT") || tag.starts_with("UPDATE") || tag.starts_with("DELETE")) && !tag.ends_with(" 0"))
+      PQsetInstanceData(connection, NoteWrites, connection);
+    return 1;
+  }
+
+  // Two transactions that wait for each other in two databases: neither sees it. One gives up before the limit.
+  std::string SetTimeouts(const std::string& scope) const {
+    const std::string set = "; SET " + scope;
+    const std::string limit = std::to_string(branch_.limit.count());
+    return set + " lock_timeout = " + std::to_string(branch_.limit.count() / 2 + 1) + set +
+           " statement_timeout = " + limit + set + " idle_in_transaction_session_timeout = " + limit;
+  }
 
   bool InTransaction() const { return PQtransactionStatus(connection_) == PQTRANS_INTRANS; }
 
@@ -112,7 +142,7 @@ class PostgreSql final : public Database {
     while (PQisBusy(connection_) == 1) {
       const auto left = std::chrono::ceil<milliseconds>(until_ - std::chrono::steady_clock::now()).count();
       pollfd socket{PQsocket(connection_), POLLIN, 0};
-      const int ready = left > 0 ? ::poll(&socket, 1, static_cast<int>(left)) : 0;
+      const int ready = ::poll(&socket, 1, left > 0 ? static_cast<int>(left) : 0);
       if (ready == 0) ::shutdown(PQsocket(connection_), SHUT_RDWR);
       if (PQconsumeInput(connection_) == 0) return false;
     }
@@ -136,6 +166,8 @@ class PostgreSql final : public Database {
   std::string Name() const { return "'" + branch_.postgresql_name + "'"; }  // letters, digits, '_', '+', '/', '='
 
   PGconn* const connection_;
+  const Timeouts timeouts_;
+  Session set_;  // whose timeouts are set, and for what
   Branch branch_;
   bool started_ = false;
   bool prepared_ = false;  // or perhaps

@@ -65,6 +65,14 @@ class Database {
   }
 };
 
+// How long the timeouts stay that a branch needs on the program's connection (quorate/postgresql.h, quorate/mariadb.h).
+enum class Timeouts {
+  kOfTransaction,  // set for each one; afterwards the session's are what they were
+  // Set once and left so, which spares the database work. They hold for whatever else runs on that connection, and the
+  // program neither changes nor resets them.
+  kOfSession,
+};
+
 struct Participant {
   std::string name;  // as the file has it that names the databases for `quorate dtx recover`
   std::reference_wrapper<Database> database;

@@ -19,6 +19,7 @@ namespace {
 constexpr int kStaleMax = 8;  // an identity changes when a store was restored, and when somebody has looked at that
 
 constexpr int kMany = 4;
+constexpr int kGatheredMax = 16;  // more decisions together save next to nothing
 
 struct Heard {
   Committed answer;
@@ -79,6 +80,8 @@ struct Read {
 
 std::string EncodeAsked(const txn::StoreTransaction& asked, const Txn* keys) {
   Txn txn;
+  txn.conditions.reserve(asked.guards.size());
+  txn.then_steps.reserve(asked.writes.size() + (keys == nullptr ? 0 : keys->then_steps.size()));
   txn::FillRequest(asked, Make{keys}, &txn);
   return Encode(txn);
 }
@@ -108,7 +111,7 @@ std::future<Reply<Heard>> Send(Client::Core& core, const txn::StoreTransaction& 
 // Asks until the call is done; its first question is on the way.
 Reply<Committed> Finish(Client::Core& core, txn::LedgerCall* call, const Txn* keys, std::future<Reply<Heard>> first) {
   for (;;) {
-    const Reply<Heard> heard = first.get();
+    Reply<Heard> heard = first.get();
     if (!heard.ok()) return heard.error();
     txn::StoreAnswer answer;
     try {
@@ -116,12 +119,12 @@ Reply<Committed> Finish(Client::Core& core, txn::LedgerCall* call, const Txn* ke
     } catch (const std::exception&) {  // it lacks what was asked for
       return Error{ErrorCode::kInternal, "the answer cannot be read"};
     }
-    if (!call->On(answer)) return heard->answer;
+    if (!call->On(answer)) return std::move(heard->answer);
     first = Send(core, call->next(), keys);
   }
 }
-Reply<Committed> Run(Client::Core& core, txn::LedgerCall* call, const Txn* keys = nullptr) {
-  return Finish(core, call, keys, Send(core, call->next(), keys));
+Reply<Committed> Run(Client::Core& core, txn::LedgerCall* call) {
+  return Finish(core, call, nullptr, Send(core, call->next(), nullptr));
 }
 
 Error AsError(const Status& status) {
@@ -170,6 +173,21 @@ std::uint64_t WallMs() {
   using std::chrono::milliseconds;
   return static_cast<std::uint64_t>(
       std::chrono::duration_cast<milliseconds>(std::chrono::system_clock::now().time_since_epoch()).count());
+}
+
+bool Gathering::Join(const std::function<void()>& wait) {
+  std::unique_lock lock(mutex_);
+  if (++waiting_ < kGatheredMax && preparing >= kMany) {
+    if (waiting_ > 1) return false;
+    const std::uint64_t before = sent_;
+    lock.unlock();
+    wait();
+    lock.lock();
+    if (sent_ != before) return false;
+  }
+  waiting_ = 0;
+  ++sent_;
+  return true;
 }
 
 std::optional<BegunAhead> KnownLedger::Take(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
@@ -239,12 +257,15 @@ std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::Led
   };
 }
 
-Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments& arguments, const Txn* keys) {
+Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments& arguments, const Txn* keys,
+                                  std::chrono::nanoseconds linger) {
   for (int i = 0; i < kStaleMax; ++i) {
     const Reply<txn::LedgerIdentity> identity = Identify(core);
     if (!identity.ok()) return identity.error();
     txn::Decide decide(*identity, arguments);
-    Reply<Committed> done = Run(core, &decide, keys);
+    std::future<Reply<Heard>> heard = Send(core, decide.next(), keys, true);
+    if (core.ledger.decisions.Join([&] { heard.wait_for(linger); })) core.Wake();
+    Reply<Committed> done = Finish(core, &decide, keys, std::move(heard));
     if (!done.ok()) return done.error();
     if (decide.stale()) {
       core.ledger.Set(std::nullopt);

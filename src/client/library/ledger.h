@@ -31,11 +31,27 @@ struct BegunAhead {
 };
 inline constexpr std::chrono::milliseconds kAheadMax = std::chrono::seconds(1);  // then it is taken back
 
+// Decisions that wait in the client's inbox for others. Only how soon one is sent hangs on it. Invariant: while any
+// waits, the first of them keeps the time.
+class Gathering {
+ public:
+  std::atomic<int> preparing = 0;  // transactions whose databases prepare now, so that their decisions are near
+
+  // One more lies in the inbox. `wait` is called by the first. True: the caller has to send them.
+  bool Join(const std::function<void()>& wait);
+
+ private:
+  std::mutex mutex_;
+  int waiting_ = 0;
+  std::uint64_t sent_ = 0;  // how often
+};
+
 // What a Client knows of the ledger: who it is, once it was asked, how many transactions are under way, and which have
 // begun ahead.
 class KnownLedger {
  public:
   std::atomic<int> transactions = 0;
+  Gathering decisions;
 
   // One of these databases begins now. Nothing: none has begun ahead.
   std::optional<BegunAhead> Take(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
@@ -78,8 +94,10 @@ Reply<txn::LedgerIdentity> Identify(Client::Core& core);
 // with one of them: nobody needs the answer before the databases have done their work.
 std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::LedgerIdentity& identity,
                                               txn::BeginArguments arguments);
-// `keys`: the program's conditions and steps; null: none.
-Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments& arguments, const Txn* keys);
+// `keys`: the program's conditions and steps; null: none. Where many others are about to decide it waits for them, for
+// `linger` at most: together they cost this client and the store one turn, and one sync.
+Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments& arguments, const Txn* keys,
+                                  std::chrono::nanoseconds linger);
 // For the next one. Where none follows soon it is taken back.
 void KeepAhead(Client::Core& core, BegunAhead begun);
 // The client ends: on the loop.

@@ -13,6 +13,7 @@
 #include "client/library/ledger.h"
 #include "client/library/wire.h"
 #include "txn/names.h"
+#include "txn/retention.h"
 #include "txn/two_phase.h"
 
 namespace quorate {
@@ -23,10 +24,10 @@ using std::chrono::milliseconds;
 using Word = DatabaseAnswer::Word;
 
 constexpr milliseconds kLimitMax = std::chrono::hours(1);
-constexpr std::uint64_t kRetentionMs = 23 * 3'600'000;  // recovery keeps outcomes for an hour longer
 constexpr std::size_t kWhyMax = 1'000;
 constexpr std::size_t kStepsMax = 100;  // a store takes 128 operations, the ledger's own among them
 constexpr milliseconds kPause(100);     // before the store is asked again
+constexpr milliseconds kLingerMax(5);   // of a decision, for others
 constexpr char kWhatAnIdIs[] =
     "a transaction's id is milliseconds since 1970, a dash and 1 to 22 letters or digits: 1766327211123-4f2a9c";
 const std::string kNobody(16, '0');  // the service's part in a name that no ledger gave
@@ -76,6 +77,12 @@ DatabaseAnswer Wait(const Database::Answer& answer) {
   } catch (const std::exception& error) {
     return {Word::kUnknown, error.what()};
   }
+}
+// From the last that was asked to the first, which has mostly answered by then: the thread sleeps once.
+std::vector<DatabaseAnswer> WaitForAll(const std::vector<Database::Answer>& answers) {
+  std::vector<DatabaseAnswer> said(answers.size());
+  for (std::size_t i = answers.size(); i-- > 0;) said[i] = Wait(answers[i]);
+  return said;
 }
 
 }  // namespace
@@ -129,6 +136,7 @@ class Transaction::Impl {
   std::vector<txn::Order> working_;  // answered when the program has done its part
   std::optional<txn::Order> begin_;  // answered when the ledger's word is wanted
   std::function<Reply<txn::Entry>()> begun_;
+  std::chrono::nanoseconds linger_{0};  // of its decision: short where the databases are quick
   Ended told_;
   std::optional<Ended> ended_;
 };
@@ -136,11 +144,9 @@ class Transaction::Impl {
 // ---- The beginning
 
 std::optional<Error> Transaction::Impl::Check(const std::vector<Participant>& databases) {
-  const std::optional<std::uint64_t> made = txn::MadeAtMs(id());
-  if (!made) return Wrong(kWhatAnIdIs);
-  if (*made + kRetentionMs < began_ms_)
-    return Error{ErrorCode::kFailedPrecondition,
-                 "transaction " + id() + " is expired: what became of it is not known any more"};
+  if (!txn::MadeAtMs(id())) return Wrong(kWhatAnIdIs);
+  if (const Status may = txn::MayBegin(id(), began_ms_); !may.ok())
+    return Error{static_cast<ErrorCode>(may.code()), may.message()};
   if (options_.limit < milliseconds(1) || options_.limit > kLimitMax)
     return Wrong("a transaction's limit is up to an hour");
   for (const Participant& one : databases) {
@@ -196,18 +202,19 @@ std::optional<Error> Transaction::Impl::AskToBegin() {
 }
 
 std::optional<Error> Transaction::Impl::StartAll(const std::string& service) {
-  std::vector<std::pair<const std::string*, Database::Answer>> answers;
+  std::vector<Database::Answer> answers;
   for (const auto& [name, database] : databases_) {
     const txn::BranchName as{service, id(), attempt_, name};
     const Branch branch{txn::kXaFormat, txn::GlobalPart(as), name, txn::PostgresName(as), options_.limit};
-    answers.emplace_back(&name, Try([&, to = database] { return to->Start(branch); }));
+    answers.push_back(Try([&, to = database] { return to->Start(branch); }));
   }
   std::optional<Error> wrong;
-  for (auto& [name, answer] : answers) {
-    const DatabaseAnswer said = Wait(answer);
+  auto database = databases_.begin();
+  for (const DatabaseAnswer& said : WaitForAll(answers)) {
+    const std::string& name = database++->first;
     if (said.word == Word::kYes || wrong) continue;
     wrong = Error{said.word == Word::kNo ? ErrorCode::kFailedPrecondition : ErrorCode::kUnavailable,
-                  *name + ": " + said.why};
+                  name + ": " + said.why};
   }
   if (wrong) End(nullptr, wrong->text);
   return wrong;
@@ -279,14 +286,25 @@ Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
 // Carries out what the core wants: databases side by side, and the ledger.
 void Transaction::Impl::GoOn(const Txn* keys) {
   for (std::vector<txn::Order> orders = steps_->Next(); !orders.empty(); orders = steps_->Next()) {
-    std::vector<std::pair<const txn::Order*, Database::Answer>> answers;
+    const bool prepares = orders.front().step == txn::Step::kPrepare;
+    const auto asked_at = std::chrono::steady_clock::now();
+    if (prepares) ++core_->ledger.decisions.preparing;
+    std::vector<Database::Answer> answers;
     for (const txn::Order& order : orders) {
-      if (!order.database.empty()) answers.emplace_back(&order, Try([&] { return Tell(order); }));
+      if (!order.database.empty()) answers.push_back(Try([&] { return Tell(order); }));
     }
     for (const txn::Order& order : orders) {
       if (order.database.empty()) AskLedger(order, keys);
     }
-    for (auto& [order, answer] : answers) steps_->On(*order, Hear(*order, Wait(answer)));
+    const std::vector<DatabaseAnswer> said = WaitForAll(answers);
+    if (prepares) {
+      --core_->ledger.decisions.preparing;
+      linger_ = std::min<std::chrono::nanoseconds>((std::chrono::steady_clock::now() - asked_at) / 2, kLingerMax);
+    }
+    auto answer = said.begin();
+    for (const txn::Order& order : orders) {
+      if (!order.database.empty()) steps_->On(order, Hear(order, *answer++));
+    }
   }
 }
 
@@ -326,7 +344,7 @@ void Transaction::Impl::AskLedger(const txn::Order& order, const Txn* keys) {
     for (const auto& [name, database] : databases_) names.push_back(name);
     arguments.next = BeginningOf(NewId(), std::move(names), arguments.now_ms, client::kAheadMax);
   }
-  Reply<client::LedgerDecision> decided = client::DecideEntry(*core_, arguments, commit ? keys : nullptr);
+  Reply<client::LedgerDecision> decided = client::DecideEntry(*core_, arguments, commit ? keys : nullptr, linger_);
   if (arguments.next && (!decided.ok() || decided->next_begun)) {
     // Without an answer it may have begun: then it is taken back.
     client::KeepAhead(
