@@ -58,6 +58,10 @@ quorate_process_test(transactions transactions/transactions_test.py)
 quorate_process_test(transactions.recovery transactions/recovery_test.py)
 quorate_process_test(transactions.examples transactions/examples_test.py)
 set_tests_properties(transactions transactions.recovery transactions.examples PROPERTIES SKIP_RETURN_CODE 77)
+quorate_labelled_test(transactions.databases matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transactions/databases_test.py)
+quorate_labelled_test(transactions.paxos matrix paxos ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transactions/transactions_test.py)
+quorate_labelled_test(transactions.zab matrix zab ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transactions/transactions_test.py)
+set_tests_properties(transactions.databases transactions.paxos transactions.zab PROPERTIES SKIP_RETURN_CODE 77)
 quorate_process_test(client_library client_library/client_library_test.py)
 
 # The simulator's trace page, the status page and a websocket in a real browser; skipped where there is none.

@@ -1,7 +1,9 @@
 """A PostgreSQL and a MariaDB of a test's own: made, started, killed and asked. Needs Debian's packages (tools/install-packages databases)."""
+import contextlib
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -18,6 +20,12 @@ def missing():
     return None if postgres and shutil.which("mariadbd", path="/usr/sbin:/usr/bin") else "PostgreSQL or MariaDB"
 
 
+def lives(process):
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return "zombie" not in pathlib.Path(f"/proc/{process}/status").read_text()
+    return False
+
+
 class Database:
     def __init__(self, directory, name, kind):
         self.name, self.kind, self.process = name, kind, None
@@ -26,14 +34,27 @@ class Database:
         (self.port,) = free_ports(1)
         self.log = pathlib.Path(directory) / f"{name}.log"
 
-    def table(self):
+    def table(self, port=None):
         """Its part of the file that names the databases."""
-        return (f'[{self.name}]\nkind = "{self.kind}"\nhost = "127.0.0.1"\nport = {self.port}\nuser = "shop"\n'
+        return (f'[{self.name}]\nkind = "{self.kind}"\nhost = "127.0.0.1"\nport = {port or self.port}\nuser = "shop"\n'
                 f'database = "shop"\n')
 
+    def send_signal(self, how):
+        """To all of its processes, which it gives: PostgreSQL has one for each connection."""
+        if self.process.poll() is not None:
+            return []
+        first = self.process.pid
+        os.kill(first, signal.SIGSTOP)  # so that none comes or goes meanwhile
+        os.waitid(os.P_PID, first, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        processes = [*map(int, pathlib.Path(f"/proc/{first}/task/{first}/children").read_text().split()), first]
+        for process in processes:
+            os.kill(process, how)
+        return processes
+
     def kill(self):
-        self.process.kill()
+        processes = self.send_signal(signal.SIGKILL)
         self.process.wait()
+        wait_for(f"the processes of {self.name} to end", lambda: not any(map(lives, processes)))
 
     def answers(self):
         return self.ask("SELECT 1") == ["1"]
@@ -56,11 +77,11 @@ class Postgres(Database):
         self.ask("CREATE DATABASE shop", database="postgres")
         self.ask(ACCOUNTS)
 
-    def start(self):
+    def start(self, *flags):
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
                 [self.bin / "postgres", "-D", self.data, "-p", str(self.port), "-k", self.directory, "-c", "listen_addresses=127.0.0.1",
-                 "-c", f"max_prepared_transactions={PREPARED_MAX}"], stdout=log, stderr=log, user=self.user, cwd=self.directory)
+                 "-c", f"max_prepared_transactions={PREPARED_MAX}", *flags], stdout=log, stderr=log, user=self.user, cwd=self.directory)
         wait_for("PostgreSQL", lambda: self.ask("SELECT 1", database="postgres") == ["1"])
 
     def ask(self, sql, database="shop"):
@@ -91,11 +112,11 @@ class MariaDb(Database):
         self.process.wait()
         self.start()
 
-    def start(self):
+    def start(self, *flags):
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
                 ["mariadbd", "--no-defaults", f"--datadir={self.data}", f"--socket={self.socket}", f"--port={self.port}",
-                 "--bind-address=127.0.0.1", "--innodb-buffer-pool-size=16M", *(["--user=root"] if os.getuid() == 0 else [])],
+                 "--bind-address=127.0.0.1", "--innodb-buffer-pool-size=16M", *flags, *(["--user=root"] if os.getuid() == 0 else [])],
                 stdout=log, stderr=log, env=self.environment)
         wait_for("MariaDB", lambda: self.ask("SELECT 1", database="") == ["1"])
 

@@ -1,14 +1,19 @@
 // Programs as people write them with quorate/transaction.h, for examples_test.py:
 //
 //   example_cases once STORE POSTGRESQL MARIADB_PORT ID       one transfer under an id of its own
-//   example_cases many STORE POSTGRESQL MARIADB_PORT COUNT    says of each transfer what became of it; its key is its
-//   id example_cases cases STORE POSTGRESQL MARIADB_PORT         what else the library promises
+//   example_cases many STORE POSTGRESQL MARIADB_PORT COUNT    says what became of each transfer; its key is its id
+//   example_cases cases STORE POSTGRESQL MARIADB_PORT         what else the library promises
+//   example_cases hangs STORE POSTGRESQL MARIADB_PORT OF      prepares, with timeouts of its session or transaction
 #include <quorate/mariadb.h>
 #include <quorate/postgresql.h>
 
+#include <atomic>
+#include <functional>
 #include <iostream>
+#include <latch>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace {
@@ -20,7 +25,7 @@ void Expect(bool good, const std::string& what) {
 }
 
 // A database that somebody else has taught to take part: it keeps a log.
-class Diary final : public Database {
+class Diary : public Database {
  public:
   explicit Diary(std::string vote) : vote_(std::move(vote)) {}
   Answer Start(const Branch& branch) override { return Note("start " + branch.xa_qualifier); }
@@ -96,6 +101,89 @@ void Many(Shop& shop, int count) {
   }
 }
 
+// A database that waits for something before it votes.
+class Slow final : public Diary {
+ public:
+  Slow(std::string vote, std::function<void()> wait) : Diary(std::move(vote)), wait_(std::move(wait)) {}
+  Answer Prepare() override {
+    wait_();
+    return Diary::Prepare();
+  }
+
+ private:
+  const std::function<void()> wait_;
+};
+
+// Decisions wait for those of others that prepare, but not for ever: these prepare until the rest has committed.
+void BesideSlowOnes(Shop& shop) {
+  constexpr int kEach = 20;
+  std::latch preparing(kEach);
+  std::latch done(kEach);
+  std::atomic<int> committed = 0;
+  const auto commit = [&](Database&& one) {
+    committed += Transaction::Begin(shop.store, {{"one", one}}).value().Commit().committed();
+  };
+  std::vector<std::jthread> threads;
+  for (int i = 0; i < kEach; ++i) {
+    threads.emplace_back([&] {
+      commit(Slow("yes", [&] {
+        preparing.count_down();
+        done.wait();
+      }));
+    });
+    threads.emplace_back([&] {
+      preparing.wait();
+      for (int turn = 0; turn < 9; ++turn)
+        commit(Slow("yes", [] { std::this_thread::sleep_for(std::chrono::milliseconds(2)); }));
+      done.count_down();
+    });
+  }
+  threads.clear();
+  Expect(committed == 10 * kEach, "one of many at a time has not committed");
+}
+
+void Hangs(Shop& shop, Timeouts timeouts) {
+  MariaDb stock(shop.my, timeouts);
+  Slow last("no", [] { std::cin.get(); });
+  Transaction transfer =
+      Transaction::Begin(shop.store, {{"stock", stock}, {"z", last}}, {.limit = std::chrono::seconds(4)}).value();
+  mysql_query(shop.my, "UPDATE account SET amount = 0");
+  std::cout << Name(transfer.Commit()) << "\n";
+}
+
+void TimeoutsOfSession(Shop& shop) {
+  PostgreSql orders(shop.pg, Timeouts::kOfSession);
+  MariaDb stock(shop.my, Timeouts::kOfSession);
+  const std::string rests = shop.Ask("SELECT @@wait_timeout");
+  const auto look = [&](int limit) {
+    const Transaction rolled_back =
+        Transaction::Begin(shop.store, {{"orders", orders}, {"stock", stock}}, {.limit = std::chrono::seconds(limit)})
+            .value();
+    PGresult* const shown = PQexec(shop.pg, "SHOW lock_timeout");
+    const std::string half = std::to_string(limit / 2);
+    Expect(PQgetvalue(shown, 0, 0) == half + "001ms", "PostgreSQL waits longer for locks");
+    PQclear(shown);
+    Expect(shop.Ask("SELECT @@innodb_lock_wait_timeout") == half, "MariaDB waits longer for locks");
+  };
+  for (const int limit : {80, 80, 60}) look(limit);
+  PQreset(shop.pg);
+  look(60);
+  Expect(shop.Ask("SELECT @@wait_timeout") == rests, "a connection that rests would be ended");
+}
+
+// Whether a branch only read is known of each by itself, whatever the answers to its statements are called.
+void WhoOnlyRead(Shop& shop) {
+  const auto wrote = [&shop](const char* sql) {
+    shop.orders.Start({.postgresql_name = "by-hand", .limit = std::chrono::seconds(60)})();
+    PQclear(PQexec(shop.pg, sql));
+    if (shop.orders.Prepare()().word == DatabaseAnswer::Word::kOnlyRead) return false;
+    shop.orders.RollBack()();
+    return true;
+  };
+  Expect(wrote("DELETE FROM account") && wrote("WITH gone AS (DELETE FROM account) SELECT 1"), "a write was not seen");
+  Expect(!wrote("SELECT 1") && !wrote("DELETE FROM account WHERE id = 0"), "who only read waits for the outcome");
+}
+
 void Cases(Shop& shop) {
   const std::string timeouts =
       "SELECT CONCAT(@@wait_timeout, '/', @@lock_wait_timeout, '/', @@innodb_lock_wait_timeout)";
@@ -155,6 +243,9 @@ void Cases(Shop& shop) {
   shop.Move();
   Expect(ledger.Commit(Txn().Then(Delete{Keys::All()})).outcome == Outcome::kAborted, "the ledger was deleted");
   Expect(Transaction::Begin(shop.store, {}).value().Commit(Txn().Then(Put{"plain"})).committed(), "keys alone");
+  BesideSlowOnes(shop);
+  WhoOnlyRead(shop);
+  TimeoutsOfSession(shop);
   std::cout << "good\n";
 }
 
@@ -166,4 +257,6 @@ int main(int, char** arguments) {
   if (what == "once") Once(shop, arguments[5]);
   if (what == "many") Many(shop, std::stoi(arguments[5]));
   if (what == "cases") Cases(shop);
+  if (what == "hangs")
+    Hangs(shop, arguments[5] == std::string("session") ? Timeouts::kOfSession : Timeouts::kOfTransaction);
 }

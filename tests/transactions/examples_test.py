@@ -20,7 +20,7 @@ from shop import PATIENCE_SECONDS, QUORATE, START, Shop, run, wait_for
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 BUILD = pathlib.Path(os.environ.get("QUORATE_BUILD", pathlib.Path(QUORATE).parent))
-WORK = ROOT / "build/transactions"
+WORK = ROOT / "build/transactions" / pathlib.Path(sys.argv[0]).stem  # suites run side by side
 COMPILE_SECONDS = 600  # on a busy machine
 PAGE = (ROOT / "docs/transactions.md").read_text()
 

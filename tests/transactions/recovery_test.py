@@ -3,9 +3,12 @@
 
 Usage: recovery_test.py [case...]    exit status 77: the databases are not installed here
 """
+import base64
+import contextlib
 import http.client
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -13,16 +16,10 @@ import time
 import urllib.request
 
 import databases
-from shop import PATIENCE_SECONDS, QUORATE, START, EtcdCluster, Shop, run, wait_for
+from shop import PATIENCE_SECONDS, QUORATE, START, EtcdCluster, Proxy, Shop, ask, run, wait_for
 
 BRANCHES = int(os.environ.get("QUORATE_BRANCHES", "300"))
 LIMIT_MS = 1_000
-
-
-def ask(address, call, token=None, **request):
-    asked = urllib.request.Request(f"http://{address}/v3/{call}", json.dumps(request).encode(), {"Authorization": token} if token else {})
-    with urllib.request.urlopen(asked, timeout=PATIENCE_SECONDS) as answer:
-        return json.load(answer)
 
 
 def page(address, path):
@@ -99,7 +96,7 @@ def what_somebody_has_ended_by_hand_is_told_where_a_person_decides():
         shop.recover()
         wait_for("it to be told", lambda: "orders held no branch of it" in shop.dtx("show", id).stdout)
         assert (shop.orders.amounts(), shop.stock.amounts(), shop.in_doubt()) == ([START - 1], [START], [])
-        wait_for("the report to have it, of one database", lambda: shop.get("quorate/dtx/recovering").count("missing=1") == 1)
+        wait_for("the report to have it, of one database", lambda: shop.report().count("missing=1") == 1)
 
 
 def users_and_their_rights_do_not_keep_a_member_from_it():
@@ -135,6 +132,59 @@ def beside_an_etcd():
             assert server.wait(timeout=PATIENCE_SECONDS) == 0
 
 
+def a_restored_store_rolls_nothing_back_until_a_person_has_looked():
+    with Shop() as shop:
+        (member,) = shop.cluster.members
+        shop.prepare(2)
+        later = shop.prepare(3, decide=False)
+        shop.prepare(4, decide=False)
+        backup = str(shop.directory / "backup")
+        shop.cluster.etcdctl("snapshot", "save", backup)
+        assert ask(member.etcd, "dtx/decide", id=later)["outcome"] == "COMMIT"
+        member.kill()
+        shutil.rmtree(member.data_dir)
+        subprocess.run([QUORATE, "snapshot", "restore", backup, "--name", member.name, "--data-dir", member.data_dir, "--protocol",
+                        shop.cluster.protocol], check=True, capture_output=True)
+        member.start()
+        shop.cluster.wait_healthy()
+        shop.recover()
+        wait_for("two branches to wait in each database", lambda: shop.report().count("for-people=2") == 2)
+        wait_for("what the backup has as committed", lambda: shop.orders.amounts() == shop.stock.amounts() == [START, 2])
+        assert shop.dtx("resolve", later, "commit", "--why", "its program was told so").returncode == 0
+        assert shop.dtx("resolve", "--restored").returncode == 0
+        wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
+        assert shop.orders.amounts() == shop.stock.amounts() == [START, 2, 3]
+
+
+class LosesAReport(Proxy):
+    lost = False
+
+    def carry(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                if b"database=orders" in data and not self.lost:
+                    self.lost = True
+                    break
+                sink.sendall(data)
+        self.end([source, sink])
+
+
+def recovery_goes_on_after_a_lost_report_and_forgets_what_is_old():
+    with Shop() as shop, contextlib.closing(LosesAReport(shop.cluster.members[0].etcd)) as proxy:
+        address = shop.cluster.members[0].etcd
+        for made in range(1_700_000_000_000, 1_700_000_000_025):  # more than a page of them
+            keys = {f"quorate/dtx/t/{made}-{i}/01{part}": value for i in range(50) for part, value in
+                    (("", f"begun={made} limit={made} databases=orders"), ("/outcome", f"commit at={made}"))}
+            ask(address, "kv/txn", success=[{"request_put": {"key": base64.b64encode(key.encode()).decode(),
+                                                             "value": base64.b64encode(value.encode()).decode()}} for key, value in keys.items()])
+        young = shop.prepare(2)
+        assert len(shop.dtx("ls", "--all").stdout.splitlines()) == 1_251
+        shop.recover(proxy.address)
+        wait_for("a report after the lost one", lambda: proxy.lost and "database=orders" in shop.report())
+        wait_for("the old ones to go", lambda: [line.split()[0] for line in shop.dtx("ls", "--all").stdout.splitlines()] == [young])
+        wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
+
+
 def many_are_ended_soon():
     """As after an hour without any recovery. QUORATE_BRANCHES=10000 for the figure in the manual."""
     with Shop() as shop:
@@ -161,4 +211,5 @@ if __name__ == "__main__":
         sys.exit(77)
     run([a_member_ends_what_programs_leave, the_oldest_in_doubt_is_shown,
          what_somebody_has_ended_by_hand_is_told_where_a_person_decides, users_and_their_rights_do_not_keep_a_member_from_it, beside_an_etcd,
+         a_restored_store_rolls_nothing_back_until_a_person_has_looked, recovery_goes_on_after_a_lost_report_and_forgets_what_is_old,
          many_are_ended_soon])

@@ -1,19 +1,32 @@
 """A store, a PostgreSQL and a MariaDB with an account each, and transfers between them: for the tests of transactions."""
 import atexit
 import functools
+import json
 import pathlib
 import shutil
 import subprocess
 import sys
 import tempfile
+import urllib.request
 
 import databases
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "compat"))
 from etcd_peer import EtcdCluster  # noqa: E402, F401
-from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for  # noqa: E402, F401
+from cluster import PATIENCE_SECONDS, QUORATE, Cluster, Proxy, run, wait_for  # noqa: E402, F401
 
 START = 1_000
+
+
+def ask(address, call, token=None, **request):
+    asked = urllib.request.Request(f"http://{address}/v3/{call}", json.dumps(request).encode(), {"Authorization": token} if token else {})
+    with urllib.request.urlopen(asked, timeout=PATIENCE_SECONDS) as answer:
+        return json.load(answer)
+
+
+def statement(database, sql, *parameters):
+    """A step."""
+    return f'[[statement]]\ndatabase = "{database}"\nsql = {json.dumps(sql)}\nparameters = {json.dumps(parameters)}\n'
 
 
 @functools.cache
@@ -68,7 +81,7 @@ class Shop:
         command = [QUORATE, "dtx", *arguments, "--endpoints", self.cluster.endpoints]
         return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
 
-    def steps(self, amount=1, was=None):
+    def steps(self, amount=1, was=None, more=""):
         """Moves an amount from orders to stock, and counts that in the store."""
         was = self.get("moved") if was is None else was
         with tempfile.NamedTemporaryFile("w", suffix=".toml", dir=self.directory, delete=False) as file:
@@ -90,16 +103,36 @@ parameters = [{amount}, 1]
 database = "stock"
 sql = "UPDATE account SET amount = amount + ? WHERE id = ?"
 parameters = [{amount}, 1]
-''')
+{more}''')
         return file.name
 
     def transfer(self, *arguments, **steps):
         return self.dtx("run", self.steps(**steps), "--databases", str(self.databases), *arguments)
 
-    def recover(self):
+    def start(self, file, *arguments, endpoints=None):
+        """`dtx run`, which goes on by itself."""
+        command = [QUORATE, "dtx", "run", file, "--databases", self.databases, "--endpoints", endpoints or self.cluster.endpoints, *arguments]
+        return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+    def prepare(self, account, decide=True):
+        """A program opens an account in both databases, and dies before it tells them the outcome. Before recovery runs. Gives the id."""
+        address = self.cluster.members[0].etcd
+        begun = ask(address, "dtx/begin", databases=["orders", "stock"], limit_ms=1)
+        insert = f"INSERT INTO account VALUES ({account}, {account})"
+        self.orders.ask(f"BEGIN; {insert}; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
+        xid = "'{xa_global}','{xa_qualifier}',{xa_format}".format(**begun["branches"][1])
+        self.stock.ask(f"XA START {xid}; {insert}; XA END {xid}; XA PREPARE {xid}")
+        if decide:
+            assert ask(address, "dtx/decide", id=begun["id"])["outcome"] == "COMMIT"
+        return begun["id"]
+
+    def report(self):
+        return self.get("quorate/dtx/recovering")
+
+    def recover(self, endpoints=None):
         with open(self.directory / "recover.log", "ab") as log:
             self.recoverer = subprocess.Popen([QUORATE, "dtx", "recover", "--databases", str(self.databases), "--endpoints",
-                                               self.cluster.endpoints], stdout=log, stderr=log)
+                                               endpoints or self.cluster.endpoints], stdout=log, stderr=log)
 
     def in_doubt(self):
         return self.orders.prepared() + self.stock.prepared()

@@ -3,15 +3,17 @@
 
 Usage: transactions_test.py [case...]    exit status 77: the databases are not installed here
 """
+import collections
+import itertools
 import os
 import pathlib
 import random
-import subprocess
+import signal
 import sys
 import time
 
 import databases
-from shop import PATIENCE_SECONDS, QUORATE, START, EtcdCluster, Shop, run, wait_for
+from shop import PATIENCE_SECONDS, START, EtcdCluster, Proxy, Shop, run, statement, wait_for
 
 TRANSFERS = 40
 SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))  # and then on, until so many have passed
@@ -39,6 +41,12 @@ def an_id_happens_once():
         assert first.returncode == 0, (first.stdout, first.stderr)
         again = shop.transfer("--id", name, was="0")
         assert again.returncode == 0 and "before" in again.stderr, (again.stdout, again.stderr)
+        other = shop.transfer("--id", name, was="0", more=statement("orders", "DELETE FROM account"))
+        assert other.returncode == 2 and "something else" in other.stderr, other
+        # Its outcome may be forgotten, or would be while the id is still good.
+        for days, words in ((-1, "expired"), (1, "future")):
+            refused = shop.transfer("--id", f"{int((time.time() + days * 86_400) * 1000)}-order17")
+            assert refused.returncode == 2 and words in refused.stderr, refused
         shop.expect(1)
         shown = shop.dtx("show", name)
         assert "commit" in shown.stdout and "orders,stock" in shown.stdout, shown.stdout
@@ -58,49 +66,89 @@ def what_is_wrong_in_a_file_is_named_with_its_line():
     with Shop() as shop:
         file = pathlib.Path(shop.directory) / "wrong.toml"
         for text, words in (('[[statement]]\ndatabase = "order"\nsql = "x"\n', ":1: there is no database"),
-                            ('[[put]]\nkey = "a"\nvalu = "b"\n', ":3: \"valu\" is not known"), ("[[put]\n", ":1: "), ("", "has no step")):
+                            ('[[put]]\nkey = "a"\nvalu = "b"\n', ":3: \"valu\" is not known"), ("[[put]\n", ":1: "), ("", "has no step"),
+                            ('[[delete]]\nkey = "quorate/dtx/service"\n', ":1: keys below"), (statement("orders", " commit;"), ":1: all steps")):
             file.write_text(text)
             done = shop.dtx("run", str(file), "--databases", str(shop.databases))
             assert done.returncode == 2 and words in done.stderr, (text, done.stderr)
 
 
+def a_dry_run_and_what_cannot_be_done_change_nothing():
+    with Shop() as shop:
+        dry = shop.transfer("--dry-run")
+        assert dry.returncode == 0 and "stock: UPDATE" in dry.stdout and shop.dtx("ls", "--all").stdout == "", dry
+        for more, words in (("".join(f'[[put]]\nkey = "{i}"\n' for i in range(100_000)), "too many operations"),
+                            (statement("orders", "COPY account FROM STDIN"), "STDIN"),
+                            (statement("orders", "DELETE FROM account WHERE id = $1", "0 OR true"), "invalid input"),
+                            (statement("stock", "DELETE FROM nothing"), "stock: ")):
+            refused = shop.transfer(more=more)
+            assert refused.returncode == 1 and words in refused.stderr, refused
+            assert shop.in_doubt() == []
+        shop.expect(0)
+
+
+def faults(shop, proxies, dice):
+    """Each in its turn, for ever. They take the program that is on its way."""
+    def freeze(process):
+        process.send_signal(signal.SIGSTOP)
+        time.sleep(dice.random() * (12 if SECONDS and dice.random() < 0.2 else 0.5))  # in long runs also beyond the limit
+        process.send_signal(signal.SIGCONT)
+
+    def restart(server):
+        server.kill()
+        server.start()
+
+    def restart_recovery(_):
+        shop.recoverer.kill()
+        shop.recoverer.wait()
+        shop.recover()
+    every = [*[lambda program: program.kill()] * 3, freeze, restart_recovery, lambda _: freeze(shop.recoverer),
+             lambda _: restart(dice.choice(shop.cluster.members)), lambda _: freeze(shop.cluster.leader().process),
+             lambda _: restart(dice.choice([shop.orders, shop.stock])), lambda _: freeze(dice.choice([shop.orders, shop.stock])),
+             *[lambda _: [proxy.cut() for proxy in dice.sample(proxies, 3)]] * 3]
+    while True:
+        yield from dice.sample(every, len(every))
+
+
 def programs_members_and_databases_that_die_leave_nothing_in_doubt():
     dice = random.Random(7)
     with Shop(members=3) as shop:
-        # Of another program: nobody may touch it.
-        shop.stock.ask("XA START 'theirs'; INSERT INTO account VALUES (2, 7); XA END 'theirs'; XA PREPARE 'theirs'")
+        both = (shop.orders, shop.stock)
+        to_databases = [Proxy(f"127.0.0.1:{one.port}") for one in both]
+        to_members = [Proxy(member.etcd) for member in shop.cluster.members]
+        shop.databases.write_text("".join(one.table(proxy.address.split(":")[1]) for one, proxy in zip(both, to_databases)))
+        # Of another program: nobody may touch them.
+        shop.orders.ask("BEGIN; INSERT INTO account VALUES (0, 7); PREPARE TRANSACTION 'theirs'")
+        shop.stock.ask("XA START 'theirs'; INSERT INTO account VALUES (0, 7); XA END 'theirs'; XA PREPARE 'theirs'")
+        theirs = shop.in_doubt()
         shop.recover()
-        committed, begun, end = 0, 0, time.monotonic() + SECONDS
-        while begun < TRANSFERS or time.monotonic() < end:
-            begun += 1
-            was = shop.get("moved")
-            program = subprocess.Popen([QUORATE, "dtx", "run", shop.steps(was=was), "--databases", str(shop.databases), "--limit", "5",
-                                        "--endpoints", shop.cluster.endpoints], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-            kind = dice.randrange(8)
-            if kind < 4:  # dies somewhere on its way
-                time.sleep(dice.random() * 0.12)
-                program.kill()
-            elif kind == 4:
-                member = shop.cluster.members[dice.randrange(3)]
-                member.kill()
-                member.start()
-            elif kind == 5:
-                database = dice.choice([shop.orders, shop.stock])
-                database.kill()
-                database.start()
-            elif kind == 6:
-                shop.recoverer.kill()
-                shop.recoverer.wait()
-                shop.recover()
-            said = program.communicate(timeout=PATIENCE_SECONDS)[0]
-            committed += "committed" in said
+        told, takes, end = {}, 0, time.monotonic() + SECONDS
+        for number, fault in enumerate(itertools.chain([None], faults(shop, to_databases + to_members, dice)), start=2):
+            if len(told) >= TRANSFERS and time.monotonic() >= end:
+                break
+            # Accounts of its own: a branch in doubt keeps no later transfer from getting as far.
+            shop.orders.ask(f"INSERT INTO account VALUES ({number}, 1)")
+            was = wait_for("the store", lambda: shop.cluster.etcdctl("get", "moved", "--print-value-only", check=False).stdout.strip())
+            file = shop.directory / "steps.toml"
+            file.write_text(f'[[compare]]\nkey = "moved"\nvalue = "{was}"\n[[put]]\nkey = "moved"\nvalue = "{int(was) + 1}"\n'
+                            + statement("orders", "UPDATE account SET amount = 0 WHERE id = $1", number)
+                            + statement("stock", "INSERT INTO account VALUES (?, 1)", number))
+            program = shop.start(file, "--limit", "5", endpoints=",".join(proxy.address for proxy in to_members))
+            program.stdout.readline()
+            began = time.monotonic()
+            if fault:
+                time.sleep(dice.random() * takes)
+                fault(program)
+            program.communicate(timeout=PATIENCE_SECONDS)
+            takes = takes or time.monotonic() - began
+            told[str(number)] = program.returncode
         shop.cluster.wait_healthy()
-        wait_for("nothing to be in doubt", lambda: [one for one in shop.in_doubt() if "theirs" not in one and not one.isdigit()] == [])
-        moved = int(shop.get("moved"))
-        assert moved >= committed, f"{committed} were told that they committed, {moved} did"
-        shop.expect(moved)
-        assert "theirs" in " ".join(shop.stock.prepared())
-        print(f"      {begun} transfers, {committed} told, {moved} committed")
+        wait_for("only the other program's branches to be left", lambda: shop.in_doubt() == theirs and shop.dtx("ls").stdout == "")
+        moved = set(shop.orders.ask("SELECT id FROM account WHERE amount = 0"))
+        assert moved == set(shop.stock.ask("SELECT id FROM account WHERE id > 1")) and len(moved) == int(shop.get("moved")) > 0
+        for number, status in told.items():
+            assert status in (0 if number in moved else 1, 3, -signal.SIGKILL), (number, status)
+        print(f"      {len(told)} transfers, {len(moved)} committed; exit statuses: {dict(collections.Counter(told.values()))}")
 
 
 if __name__ == "__main__":
@@ -108,4 +156,4 @@ if __name__ == "__main__":
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
     run([all_or_nothing, an_id_happens_once, an_etcd_is_as_good_a_store, what_is_wrong_in_a_file_is_named_with_its_line,
-         programs_members_and_databases_that_die_leave_nothing_in_doubt])
+         a_dry_run_and_what_cannot_be_done_change_nothing, programs_members_and_databases_that_die_leave_nothing_in_doubt])

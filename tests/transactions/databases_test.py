@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""Databases that are down, stand still, are restored, are set up wrongly, or say misleading things. In `make test-full`: it is mostly waiting.
+
+Usage: databases_test.py [case...]    exit status 77: the databases are not installed here
+"""
+import contextlib
+import shutil
+import signal
+import subprocess
+import sys
+
+import databases
+from certificates import Ca
+from examples_test import cases
+from shop import PATIENCE_SECONDS, START, Shop, ask, run, statement, wait_for
+
+
+def said(program):
+    return program.communicate(timeout=PATIENCE_SECONDS)[0]
+
+
+@contextlib.contextmanager
+def slow_prepare(shop):
+    """Gives a transfer that MariaDB has prepared. PostgreSQL is in its PREPARE until the block ends."""
+    shop.orders.ask("""
+        DROP TABLE IF EXISTS gate, slow; CREATE TABLE gate (); CREATE TABLE slow ();
+        CREATE OR REPLACE FUNCTION waits() RETURNS trigger LANGUAGE plpgsql AS
+          'BEGIN WHILE NOT EXISTS (SELECT FROM gate) LOOP PERFORM pg_sleep(0.02); END LOOP; RETURN NULL; END';
+        CREATE CONSTRAINT TRIGGER waits AFTER INSERT ON slow INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION waits()""")
+    program = shop.start(shop.steps(more=statement("orders", "INSERT INTO slow DEFAULT VALUES")), "--limit", "15")
+    wait_for("PostgreSQL to prepare", lambda: shop.orders.ask("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
+    wait_for("MariaDB to have answered", lambda: shop.stock.prepared() and not shop.stock.ask(
+        "SELECT 1 FROM information_schema.processlist WHERE user = 'shop' AND command != 'Sleep'"))
+    yield program
+    shop.orders.ask("INSERT INTO gate DEFAULT VALUES")
+
+
+def down_before_during_and_after_prepare():
+    with Shop() as shop:
+        shop.stock.kill()
+        before = shop.transfer()
+        shop.stock.start()
+        assert before.returncode == 1 and "stock: " in before.stderr, before
+        with slow_prepare(shop) as during:
+            shop.orders.kill()
+            shop.orders.start()
+        assert "aborted" in said(during) and shop.in_doubt() == []
+        shop.expect(0)
+        with slow_prepare(shop) as after:
+            shop.stock.kill()
+        assert "committed" in said(after)
+        shop.recover()
+        wait_for("it to be told", lambda: "why=" in shop.report())
+        shop.stock.start()
+        wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
+        shop.expect(1)
+
+
+def one_that_stands_still_is_told():
+    with Shop() as shop:
+        shop.recover()
+        wait_for("a look at both", lambda: shop.report().count("database=") == 2)
+        for one in (shop.orders, shop.stock):
+            one.send_signal(signal.SIGSTOP)
+        wait_for("both to be told", lambda: shop.report().count("why=") == 2)
+        for one in (shop.orders, shop.stock):
+            one.send_signal(signal.SIGCONT)
+        wait_for("both to answer", lambda: "why=" not in shop.report())
+
+
+def branches_that_come_back_with_a_backup_end_as_before():
+    with Shop() as shop:
+        both = (shop.orders, shop.stock)
+        shop.prepare(2)
+        shop.prepare(3, decide=False)
+        for one in both:
+            one.kill()
+            subprocess.run(["cp", "-a", one.data, one.directory / "backup"], check=True)
+            one.start()
+        shop.recover()
+        wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
+        shop.recoverer.terminate()
+        shop.recoverer.wait()
+        for one in both:
+            one.kill()
+            shutil.rmtree(one.data)
+            (one.directory / "backup").rename(one.data)
+            one.start()
+            assert one.prepared() and one.amounts() == [START]
+        shop.recover()
+        wait_for("nothing to be in doubt again", lambda: shop.in_doubt() == [])
+        assert shop.orders.amounts() == shop.stock.amounts() == [START, 2]
+
+
+def one_that_is_set_up_wrongly_takes_no_part():
+    with Shop() as shop:
+        shop.orders.ask("CHECKPOINT")
+        shop.orders.kill()
+        shop.orders.start("-c", "max_prepared_transactions=0", "-c", "fsync=off")
+        shop.stock.ask("SET GLOBAL innodb_flush_log_at_trx_commit = 2")
+        refused = shop.transfer()
+        assert refused.returncode == 1 and "postgresql.conf" in refused.stderr and "my.cnf" in refused.stderr, refused
+        shop.recover()
+        wait_for("the report to have both", lambda: "postgresql.conf" in shop.report() and "my.cnf" in shop.report())
+        for line in ("max_prepared_transactions = 100", "fsync = on", "innodb_flush_log_at_trx_commit = 1"):
+            assert line in (shop.directory / "recover.log").read_text(), line
+        for one in (shop.orders, shop.stock):
+            one.kill()
+            one.start()
+        shop.expect(0)
+
+
+def a_missing_right_is_named_and_a_branch_that_wrote_nothing_is_no_trouble():
+    with Shop() as shop:
+        address = shop.cluster.members[0].etcd
+        shop.orders.ask("CREATE ROLE keeper LOGIN")
+        shop.databases.write_text(shop.orders.table().replace('user = "shop"', 'user = "keeper"') + shop.stock.table())
+        shop.prepare(2)
+        begun = ask(address, "dtx/begin", databases=["stock"], limit_ms=1)
+        xid = "'{xa_global}','{xa_qualifier}',{xa_format}".format(**begun["branches"][0])
+        shop.stock.ask(f"XA START {xid}; SELECT * FROM account; XA END {xid}; XA PREPARE {xid}")
+        ask(address, "dtx/decide", id=begun["id"])
+        shop.recover()
+        grant = 'GRANT "shop" TO "keeper"'
+        wait_for("the line to be told, and the other database to go on", lambda: grant in shop.report() and not shop.stock.prepared())
+        shop.orders.ask(grant)
+        wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
+        assert shop.orders.amounts() == shop.stock.amounts() == [START, 2]
+        assert "XA_RBROLLBACK" not in (shop.directory / "recover.log").read_text()
+
+
+def passwords_come_from_files_and_servers_prove_who_they_are():
+    with Shop() as shop:
+        ca, other = (Ca(shop.orders.directory, name) for name in ("ca", "other"))
+        certificate, key = ca.issue("server")
+        if shop.orders.user:
+            shutil.chown(key, shop.orders.user)
+        rules, password = shop.orders.directory / "hba.conf", shop.directory / "password"
+        rules.write_text("host all shop all trust\nhost all clerk all scram-sha-256\n")
+        shop.orders.ask("CREATE ROLE clerk LOGIN PASSWORD 'a b' IN ROLE shop")
+        shop.stock.ask("CREATE USER clerk IDENTIFIED BY 'a b'; GRANT ALL ON shop.* TO clerk")
+
+        def refusing(secret, trusted):
+            password.write_text(secret + "\n")
+            clerk = f'user = "clerk"\npassword-file = "{password}"\nca-file = "{trusted.file}"'
+            shop.databases.write_text((shop.orders.table() + shop.stock.table()).replace('user = "shop"', clerk))
+            words = shop.transfer().stderr
+            return sum(name in words for name in ("orders: ", "stock: "))
+        assert refusing("a b", ca) == 2, "they speak no TLS yet"
+        shop.orders.kill()
+        shop.orders.start("--ssl=on", f"--ssl_cert_file={certificate}", f"--ssl_key_file={key}", f"--hba_file={rules}")
+        shop.stock.kill()
+        shop.stock.start(f"--ssl-cert={certificate}", f"--ssl-key={key}")
+        assert [refusing("wrong", ca), refusing("a b", other), refusing("a b", ca)] == [2, 2, 0]
+        shop.expect(1)
+
+
+def mariadb_lets_go_of_the_branch_of_a_program_that_hangs():
+    for timeouts in ("transaction", "session"):
+        with Shop() as shop:
+            program = subprocess.Popen(cases("hangs", shop, timeouts), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+            wait_for("it to prepare", shop.stock.prepared)
+            shop.recover()
+            wait_for("its branch to end", lambda: shop.in_doubt() == [])
+            assert program.poll() is None and said(program) == "aborted\n"
+            shop.expect(0)
+
+
+def nobody_waits_for_a_lock_until_the_limit():
+    with Shop() as shop:
+        shop.prepare(2, decide=False)
+        both = "".join(statement(name, "INSERT INTO account VALUES (2, 0)") for name in ("orders", "stock"))
+        refused = shop.transfer("--limit", "8", more=both)
+        assert refused.returncode == 1 and "lock timeout" in refused.stderr and "Lock wait timeout" in refused.stderr, refused
+        shop.recover()
+        wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
+        shop.expect(0)
+
+
+if __name__ == "__main__":
+    if databases.missing():
+        print(f"skipped: {databases.missing()} is not installed")
+        sys.exit(77)
+    run([down_before_during_and_after_prepare, one_that_stands_still_is_told, branches_that_come_back_with_a_backup_end_as_before,
+         one_that_is_set_up_wrongly_takes_no_part, a_missing_right_is_named_and_a_branch_that_wrote_nothing_is_no_trouble,
+         mariadb_lets_go_of_the_branch_of_a_program_that_hangs, nobody_waits_for_a_lock_until_the_limit,
+         passwords_come_from_files_and_servers_prove_who_they_are])
