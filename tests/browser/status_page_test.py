@@ -86,6 +86,9 @@ def the_page_tells_of_members_traffic_keys_and_leases():
         assert holder[:4] == ["<i>deploy</i>", "holds", "exclusive", "second"] and holder[7] == "g/", holder
         assert waiter[1:4] == ["waits, no. 1", "exclusive", "third"], waiter
         assert cells(page, "incident-list")[0][3:] == ["ann", "it <b>hangs</b>"]
+        put(cluster, "quorate/dtx/recovering", "by=n2\ndatabase=orders prepared=3 oldest=1000 for-people=2 missing=4 why=<b>down</b>\n")
+        wait_for("what recovery reports", lambda: cells(page, "databases") == [["orders", "3", "2", "4", "<b>down</b>"]])
+        assert "the oldest in doubt" in shown(page, "dtx-state")
         shot(page, "status")
         for stream in streams:
             stream.close()
