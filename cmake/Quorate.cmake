@@ -1,7 +1,8 @@
 # What every folder's CMakeLists.txt uses:
 #   quorate_library(NAME DEPS target...)   the folder's *.cc (and those of its subfolders without a CMakeLists.txt of their own)
 #                                          but *_test.cc, as target quorate_NAME; DEPS repeat the arrows of docs/ARCHITECTURE.md
-#   quorate_tests(NAME DEPS target...)     the folder's *_test.cc as one executable NAME_test, registered with ctest
+#   quorate_tests(NAME DEPS target...)     the folder's *_test.cc as one executable NAME_test, registered with ctest; OPTIMIZED before DEPS
+#                                          for those that compute longer than they compile
 # Test executables are one per folder: linking is what a small machine spends its time on.
 
 set(CMAKE_CXX_STANDARD 20)
@@ -115,14 +116,14 @@ function(quorate_library name)
 endfunction()
 
 function(quorate_tests name)
-  cmake_parse_arguments(ARG "" "" "DEPS" ${ARGN})
+  cmake_parse_arguments(ARG "OPTIMIZED" "" "DEPS" ${ARGN})
   quorate_sources(files TRUE)
   quorate_units(sources "${files}" test_units)
   if(sources)
     add_executable(${name}_test ${sources})
     target_link_libraries(${name}_test PRIVATE quorate_${name} ${ARG_DEPS} gtest gmock gtest_main Threads::Threads)
     # Tests run once, so compile time counts. g++ 12 takes the members of a moved std::variant for uninitialized.
-    target_compile_options(${name}_test PRIVATE -O1 -Wno-maybe-uninitialized)
+    target_compile_options(${name}_test PRIVATE $<IF:$<BOOL:${ARG_OPTIMIZED}>,-O1,-O0> -Wno-maybe-uninitialized)
     add_test(NAME ${name} COMMAND ${name}_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   endif()
 endfunction()

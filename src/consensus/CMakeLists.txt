@@ -1,2 +1,2 @@
 quorate_library(consensus DEPS quorate_base)
-quorate_tests(consensus DEPS rapidcheck)
+quorate_tests(consensus OPTIMIZED DEPS rapidcheck)

@@ -1,3 +1,3 @@
 # Two-phase commit with databases: its cores. Nothing but base/, so that the client library takes it along.
 quorate_library(txn DEPS quorate_base)
-quorate_tests(txn)
+quorate_tests(txn OPTIMIZED)
