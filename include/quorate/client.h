@@ -24,6 +24,7 @@
 #include <stop_token>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace quorate {
 
@@ -45,9 +46,17 @@ struct ClientOptions {
 
 inline constexpr std::chrono::nanoseconds kNoTimeout = std::chrono::nanoseconds::max();
 
+// What the holder of a lock shows to what the lock protects (quorate/locks.h).
+struct FencingToken {
+  std::string lock;
+  std::int64_t number = 0;
+};
+
 struct CallOptions {
   std::chrono::nanoseconds timeout{0};  // 0: the client's; for Acquire: none
   std::stop_token stop = {};            // ends the request with kCancelled
+  // Of Put, Delete, Txn and RevokeLease: it is refused unless each of these still holds its lock.
+  std::vector<FencingToken> fences = {};
 };
 
 // A lease that the client renews until it is released. When it goes away it is released. Movable.
@@ -164,6 +173,10 @@ class QUORATE_API Client {
   void Start(LookUpLease request, Callback<LeaseLife> then, CallOptions options = {});
   void Start(KeepLease request, Callback<Lease> then, CallOptions options = {});
   void Start(Acquire request, Callback<Held> then, CallOptions options = {});
+  template <class Request, class = decltype(&Request::Begin)>  // those of quorate/locks.h
+  void Start(const Request& request, Callback<typename Request::Result> then, CallOptions options = {}) {
+    request.Begin(*core_, std::move(then), std::move(options));
+  }
 
   // The requests that programs make all the time, by name.
   Reply<Found> Get(Keys keys) { return Do(quorate::Get{std::move(keys)}); }

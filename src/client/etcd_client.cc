@@ -117,7 +117,7 @@ class EtcdClient::Impl {
       return Status::Unavailable("connect: " + current().ToString() + ": lost");
     }
     RunUntil(kNoLimit, [&] { return call.done; });
-    metadata_.clear();
+    metadata_ = options_.metadata;
     const bool off = call.end.status.message() == "etcdserver: authentication is not enabled";
     if (!off && !call.end.status.ok()) return call.end.status;
     if (!off) {
@@ -125,7 +125,7 @@ class EtcdClient::Impl {
       if (!answer.ParseFromString(call.answer)) {
         return Status::Internal(current().ToString() + " sent an answer that cannot be read");
       }
-      metadata_ = {{"token", answer.token()}};
+      metadata_.emplace_back("token", answer.token());
     }
     signed_in_ = true;
     return Status::Ok();
@@ -174,7 +174,7 @@ class EtcdClient::Impl {
   Status closed_because_;
   std::unique_ptr<net::GrpcChannel> channel_;
   bool signed_in_ = false;
-  net::CallMetadata metadata_;
+  net::CallMetadata metadata_ = options_.metadata;
 };
 
 EtcdClient::EtcdClient(std::vector<Endpoint> endpoints, ClientOptions options)

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
@@ -34,6 +35,7 @@ struct ClientOptions {
   std::uint64_t connect_timeout_ns = 2'000'000'000;  // of one member's connection
   // While no member can be reached, or it has no leader or still starts, a call tries again until its time is over.
   bool patient = false;
+  std::vector<std::pair<std::string, std::string>> metadata = {};  // goes with each call: fence_metadata.h
 };
 
 class EtcdClient {
@@ -85,14 +87,15 @@ class EtcdClient {
   Status Auth(std::string_view method, const google::protobuf::MessageLite& request,
               google::protobuf::MessageLite* response, bool reads);
 
-  // The member that answered last, or is tried next.
-  const Endpoint& current() const;
-
- private:
+  // Any method of paths.h. kRead: it may be sent again.
   enum class Effect { kRead, kWrite };
   Status Invoke(std::string_view path, const google::protobuf::MessageLite& request,
                 google::protobuf::MessageLite* response, Effect effect);
 
+  // The member that answered last, or is tried next.
+  const Endpoint& current() const;
+
+ private:
   class Impl;
   std::unique_ptr<Impl> impl_;
   std::atomic<bool> progress_wanted_ = false;

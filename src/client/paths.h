@@ -30,6 +30,15 @@ inline constexpr std::string_view kSnapshot = "/etcdserverpb.Maintenance/Snapsho
 inline constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
 inline constexpr std::string_view kMoveLeader = "/etcdserverpb.Maintenance/MoveLeader";
 inline constexpr std::string_view kDefragment = "/etcdserverpb.Maintenance/Defragment";
+inline constexpr std::string_view kLocksAcquire = "/quorate.v1.Locks/Acquire";
+inline constexpr std::string_view kLocksRenew = "/quorate.v1.Locks/Renew";
+inline constexpr std::string_view kLocksRelease = "/quorate.v1.Locks/Release";
+inline constexpr std::string_view kLocksAwaitEnd = "/quorate.v1.Locks/AwaitEnd";
+inline constexpr std::string_view kLocksCheck = "/quorate.v1.Locks/Check";
+inline constexpr std::string_view kLocksGuard = "/quorate.v1.Locks/Guard";
+inline constexpr std::string_view kLocksUnguard = "/quorate.v1.Locks/Unguard";
+inline constexpr std::string_view kLocksBreak = "/quorate.v1.Locks/Break";
+inline constexpr std::string_view kLocksList = "/quorate.v1.Locks/List";
 }  // namespace path
 
 }  // namespace quorate::client

@@ -25,16 +25,6 @@ class Waiting final : public Client::Core::Operation {
       : Operation(core, std::move(options)), what_(std::move(what)), then_(std::move(then)) {}
 
  private:
-  // What the answer to a step does, unless this has ended since; a step that fails ends it.
-  template <class Answer, class Act>
-  Callback<Answer> Next(Act act) {
-    return [self = shared_from_this(), this, act](Reply<Answer> answer) {
-      if (ended()) return;
-      if (!answer.ok()) return End(answer.error());
-      act(*answer);
-    };
-  }
-
   void OnBegin() override {
     BeginLease(core(), {what_.ttl}, Next<Lease>([this](Lease& lease) {
                  lease_.emplace(std::move(lease));

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "client/fence_metadata.h"
+
 namespace quorate::client {
 namespace {
 
@@ -17,6 +19,13 @@ bool LeavesOpen(StatusCode code) {
     default:
       return false;
   }
+}
+
+net::CallMetadata Shown(const std::vector<FencingToken>& fences) {
+  if (fences.empty()) return {};
+  std::string list;
+  for (const FencingToken& fence : fences) AppendFence(fence.lock, fence.number, &list);
+  return {{kFenceMetadata, list}};
 }
 
 class Call final : public Client::Core::Operation, public net::ClientCallHandler, public Members::Waiter {
@@ -37,7 +46,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
   void Try() {
     answer_.clear();
     link_ = core().members().link();
-    call_ = core().members().Start(method_.path, message_, this, left_ns());
+    call_ = core().members().Start(method_.path, message_, this, left_ns(), false, Shown(fences()));
     if (call_ == nullptr) core().members().Wait(this);
   }
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/library/core.h"
+#include "client/library/lock_wire.h"
 #include "client/library/wire.h"
 #include "client/paths.h"
 

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "client/library/ledger.h"
+#include "client/library/lock_sessions.h"
 #include "client/library/members.h"
 #include "net/reactor.h"
 
@@ -50,6 +51,16 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
     bool ended() const { return ended_; }
     std::uint64_t left_ns() const;  // of its time; 0: it has no limit
     Core& core() const { return core_; }
+    const std::vector<FencingToken>& fences() const { return options_.fences; }
+    // What the answer to a step does, unless this has ended since; a step that fails ends it.
+    template <class Answer, class Act>
+    Callback<Answer> Next(Act act) {
+      return [self = shared_from_this(), this, act](Reply<Answer> answer) {
+        if (ended()) return;
+        if (!answer.ok()) return End(answer.error());
+        act(*answer);
+      };
+    }
 
    private:
     friend class Core;
@@ -81,6 +92,7 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
   const ClientOptions& options() const { return options_; }
 
   client::KnownLedger ledger;
+  client::LockSessions lock_sessions;
 
  private:
   void EndAll();

@@ -1,8 +1,10 @@
 #include <gtest/gtest.h>
 #include <quorate/client.h>
+#include <quorate/locks.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <boost/asio/ip/tcp.hpp>
 #include <functional>
 #include <map>
@@ -15,6 +17,7 @@
 #include "env/posix/tls_testing.h"
 #include "etcd/rpc.pb.h"
 #include "net/test_server.h"
+#include "quorate/locks.pb.h"
 
 namespace quorate {
 namespace {
@@ -410,6 +413,80 @@ TEST(ClientLibrary, ALeaseIsGivenBackWhenItGoesAway) {
     ASSERT_TRUE(server.Eventually([&] { return member.asked.contains(client::path::kTxn); }));
   }
   EXPECT_EQ(revoked(), 2);
+}
+
+// Grants every lock, with the call's number as its ticket, and renews none.
+struct LockMember : Member {
+  LockMember() {
+    etcdserverpb::LeaseGrantResponse lease;
+    lease.set_id(5);
+    Always(client::path::kLeaseGrant, lease);
+    Always(client::path::kRange, etcdserverpb::RangeResponse());
+    Always(client::path::kLocksRelease, v1::ReleaseResponse());
+    On(client::path::kLocksAcquire, [](std::string_view message, net::ServerCall& call) {
+      v1::TicketResponse response;
+      response.mutable_ticket()->set_ticket(Parse<v1::AcquireRequest>(message).call());
+      response.mutable_ticket()->set_token(100 + response.ticket().ticket());
+      call.Send(response.SerializeAsString());
+      call.Finish(Status::Ok());
+    });
+  }
+  void FailOnce(std::string_view path, const Status& how) {
+    On(path, [how, usual = answers[std::string(path)], failed = false](std::string_view message,
+                                                                       net::ServerCall& call) mutable {
+      if (!std::exchange(failed, true)) return call.Finish(how);
+      usual(message, call);
+    });
+  }
+};
+
+TEST(ClientLibrary, AnAcquireIsRepeatedUnderItsNumberAndAReleaseThatFailedMayBe) {
+  LockMember member;
+  member.FailOnce(client::path::kLocksAcquire, Status::Unavailable("no leader"));
+  member.FailOnce(client::path::kLocksRelease, Status::Internal("lost"));
+  net::TestServer server(&member);
+  Client client(server.address(), {.timeout = kLong});
+  const Mutex mutex(client, "a", {.ttl = 1h});
+  Grant grant = mutex.Lock().value();
+  EXPECT_EQ(grant.token().number, 101);
+  EXPECT_FALSE(grant.Release().ok());
+  EXPECT_EQ(grant.state(), Grant::State::kReleased) << "it may have happened";
+  const Grant beside = mutex.Lock().value();
+  EXPECT_EQ(beside.token().number, 101) << "in a new lease, whose renewals do not keep the first";
+  EXPECT_TRUE(grant.Release().ok());
+  EXPECT_EQ(mutex.Lock().value().token().number, 102) << "the first lease serves again";
+}
+
+TEST(ClientLibrary, WhenALockLeavesASilentMemberOtherCallsFollow) {
+  LockMember silent;
+  silent.answers.erase(std::string(client::path::kRange));
+  LockMember other;
+  other.Always(client::path::kLocksRenew, v1::TicketResponse());
+  net::TestServer first(&silent);
+  net::TestServer second(&other);
+  Client client(first.address() + "," + second.address(), {.timeout = kLong});
+  const Grant grant = Mutex(client, "a", {.ttl = 4s}).Lock().value();
+  EXPECT_TRUE(client.Get("key").ok());
+}
+
+TEST(ClientLibrary, ALocksTimeCountsFromTheSendingOfARenewalThatEndsTheDoubt) {
+  std::atomic<bool> doubted = false;
+  LockMember member;
+  member.On(client::path::kLocksRenew, [&](std::string_view, net::ServerCall& call) {
+    if (!doubted) return;
+    std::this_thread::sleep_for(100ms);
+    call.Send("");
+    call.Finish(Status::Ok());
+  });
+  net::TestServer server(&member);
+  std::promise<void> confirmed;
+  Client client(server.address(), {.timeout = kLong});
+  const LockOptions options{
+      .ttl = 6s, .on_in_doubt = [&] { doubted = true; }, .on_confirmed = [&] { confirmed.set_value(); }};
+  const Grant grant = Mutex(client, "a", options).Lock().value();
+  ASSERT_EQ(confirmed.get_future().wait_for(kLong), std::future_status::ready);
+  EXPECT_LE(grant.left(), 5400ms - 100ms);
+  EXPECT_FALSE(grant.lost().stop_requested());
 }
 
 }  // namespace

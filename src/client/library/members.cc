@@ -15,6 +15,13 @@ constexpr std::uint64_t kPauseNs = 100'000'000;  // after the first round of mem
 constexpr std::size_t kPauseDoublings = 4;
 constexpr std::uint64_t kQuietLookFactor = 5;  // a watch alone can wait longer than a request
 
+std::string ProbeRequest() {
+  Get any{Keys::All()};
+  any.count_only = any.serializable = true;
+  any.limit = 1;
+  return Encode(any);
+}
+
 }  // namespace
 
 // A call of our own.
@@ -49,16 +56,17 @@ Members::~Members() {
 }
 
 net::ClientCall* Members::Start(std::string_view path, std::string message, net::ClientCallHandler* handler,
-                                std::uint64_t timeout_ns, bool streams) {
+                                std::uint64_t timeout_ns, bool streams, net::CallMetadata more) {
   if (!connected() || !signed_in_) return nullptr;
   net::ClientCall* call = nullptr;
+  if (streams) more.emplace_back("hasleader", "true");
+  if (!more.empty()) more.insert(more.begin(), metadata_.begin(), metadata_.end());
+  const net::CallMetadata& metadata = more.empty() ? metadata_ : more;
   if (streams) {
-    net::CallMetadata metadata = metadata_;
-    metadata.emplace_back("hasleader", "true");
     call = channel_->Start(path, handler, timeout_ns, &metadata);
     if (call != nullptr) call->Send(std::move(message));
   } else {
-    call = channel_->Unary(path, std::move(message), handler, timeout_ns, &metadata_);
+    call = channel_->Unary(path, std::move(message), handler, timeout_ns, &metadata);
     if (!std::exchange(asked_, true)) LookIn(patience_ns_);
   }
   if (!looking_) LookIn(patience_ns_ * kQuietLookFactor);
@@ -78,8 +86,8 @@ void Members::Forget(Waiter* waiter) {
 void Members::Connect() {
   if (pausing_ || waiters_.empty()) return;
   if (channel_ != nullptr) {
-    if (connected() && !signed_in_) SignIn();
-    return;
+    if (!connected()) return;
+    return signed_in_ ? Admit() : SignIn();  // a call may come back from a connection that was left long ago
   }
   const Endpoint& to = endpoints_[at_];
   const std::uint64_t link = ++link_;
@@ -120,6 +128,19 @@ void Members::Leave(std::uint64_t link) {
     pausing_ = false;
     Connect();
   });
+}
+
+void Members::Suspect(std::uint64_t link) {
+  if (link != link_ || channel_ == nullptr) return;
+  const auto probe = last_probes_.emplace(last_probes_.end());
+  *probe = std::make_unique<Question>([this, probe, channel = channel_.get()](const Status& end, std::string_view) {
+    if (end.code() == StatusCode::kDeadlineExceeded) channel->Close();
+    last_probes_.erase(probe);
+  });
+  if (channel_->Unary(path::kRange, ProbeRequest(), probe->get(), patience_ns_, &metadata_) == nullptr) {
+    last_probes_.erase(probe);
+  }
+  Leave(link);
 }
 
 void Members::SignIn() {
@@ -193,10 +214,8 @@ void Members::Look() {
       silent_ = end.code() == StatusCode::kDeadlineExceeded && link == link_;
       if (silent_) LookIn(0);
     });
-    Get any{Keys::All()};
-    any.count_only = any.serializable = true;
-    any.limit = 1;
-    if (channel_->Unary(path::kRange, Encode(any), probe_.get(), patience_ns_, &metadata_) == nullptr) probe_ = nullptr;
+    if (channel_->Unary(path::kRange, ProbeRequest(), probe_.get(), patience_ns_, &metadata_) == nullptr)
+      probe_ = nullptr;
   }
   const bool asked = std::exchange(asked_, false);
   if (busy || !left_.empty()) LookIn(asked ? patience_ns_ : patience_ns_ * kQuietLookFactor);

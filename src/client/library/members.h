@@ -48,7 +48,7 @@ class Members {
   // A call to the connected member; null if there is none: then Wait. `message` is all that is sent, unless `streams`:
   // then more may be, and the member ends the call when it has no leader.
   net::ClientCall* Start(std::string_view path, std::string message, net::ClientCallHandler* handler,
-                         std::uint64_t timeout_ns, bool streams = false);
+                         std::uint64_t timeout_ns, bool streams = false, net::CallMetadata more = {});
   void Wait(Waiter* waiter);
   void Forget(Waiter* waiter);
 
@@ -57,6 +57,8 @@ class Members {
   void Helped() { failures_ = 0; }
   // The member of that connection could not help: the next call goes to another. Calls that are open stay.
   void Leave(std::uint64_t link);
+  // The same for one that may be silent: if it is, its open calls end, and go elsewhere.
+  void Suspect(std::uint64_t link);
   // Whether `refusal` is of the token that calls are made with: then there will be another, for who waits.
   bool SignsInAgain(const Status& refusal);
   // Why no member is connected.
@@ -95,6 +97,7 @@ class Members {
   std::uint64_t received_ = 0;  // by the connection, at the last look
   std::unique_ptr<Question> sign_in_;
   std::unique_ptr<Question> probe_;
+  std::list<std::unique_ptr<Question>> last_probes_;  // of suspects; they outlive the connections
   std::uint64_t link_ = 0;
   std::unique_ptr<net::GrpcChannel> channel_;
   std::vector<std::unique_ptr<net::GrpcChannel>> left_;  // connections whose calls still go on
