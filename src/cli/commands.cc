@@ -12,6 +12,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddKv(app, action, tail);
   AddShortKv(app, action, tail);
   AddLease(app, action);
+  AddLocks(app, action, tail);
   AddLock(app, action, tail);
   AddElect(app, action);
   AddEndpoint(app, action);

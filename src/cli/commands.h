@@ -27,6 +27,7 @@ void AddShortKv(CLI::App& app, Action* action, const std::vector<std::string>* t
 void AddWatch(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddLease(CLI::App& app, Action* action);
 void AddLock(CLI::App& app, Action* action, const std::vector<std::string>* tail);
+void AddLocks(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddElect(CLI::App& app, Action* action);
 void AddEndpoint(CLI::App& app, Action* action);
 void AddCompact(CLI::App& app, Action* action);

@@ -143,6 +143,7 @@ Result<std::unique_ptr<client::EtcdClient>> MakeClient(const ConnectionArguments
 Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments) {
   client::ClientOptions options;
   options.timeout_ns = arguments.timeout_ns();
+  RETURN_IF_ERROR(AddFenceMetadata(arguments.fence, &options));
   options.patient = arguments.patient;
   options.user = arguments.user;
   options.password = arguments.password;

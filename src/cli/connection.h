@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "cli/locks/fence_flags.h"
 #include "client/etcd_client.h"
 
 namespace CLI {
@@ -33,6 +34,7 @@ struct ConnectionArguments {
   bool insecure_skip_verify = false;
   std::string user;  // NAME or NAME:PASSWORD
   std::string password;
+  FenceArguments fence;  // of the commands that write
 
   std::uint64_t timeout_ns() const { return static_cast<std::uint64_t>(timeout_seconds * 1e9); }
 };

@@ -205,7 +205,8 @@ std::string ManPage(const CLI::App& root) {
   }
   page +=
       ".SH EXIT STATUS\n.TP\n0\ngood\n.TP\n1\nthe server or a check said no\n.TP\n2\nit could not run: wrong flags, or "
-      "nobody there\n.PP\n\\fBquorate lock\\fR ends with the exit status of its command.\n";
+      "nobody there\n.PP\n\\fBquorate lock\\fR and \\fBquorate locks run\\fR end with the exit status of their "
+      "command.\n";
   return page;
 }
 

@@ -24,7 +24,7 @@ struct CommandGroup {
 constexpr CommandGroup kCommandGroups[] = {
     {"Servers", " serve local "},
     {"Keys", " get put del txn watch compact kv dtx "},
-    {"Coordination", " lock elect lease "},
+    {"Coordination", " locks lock elect lease "},
     {"Cluster", " status endpoint member move-leader alarm defrag "},
     {"Data", " snapshot import make-mirror "},
     {"Users", " auth user role "},

@@ -72,6 +72,7 @@ void AddPut(CLI::App& kv, Action* action) {
   CLI::App* command = kv.add_subcommand("put", "Write a key.");
   AddPutFlags(*command, &arguments->put);
   CLI::Option* value = command->add_option("VALUE", arguments->put.value, "taken from standard input when absent");
+  AddFenceOptions(*command, &arguments->connection.fence);
   AddConnectionOptions(*command, &arguments->connection);
   AddOutputOptions(*command, &arguments->connection);
   command->footer(
@@ -105,6 +106,7 @@ void AddDelete(CLI::App& kv, Action* action) {
   auto arguments = std::make_shared<Delete>();
   CLI::App* command = kv.add_subcommand("del", "Delete a key, or all keys of a range.");
   AddDeleteFlags(*command, &arguments->del);
+  AddFenceOptions(*command, &arguments->connection.fence);
   AddConnectionOptions(*command, &arguments->connection);
   AddOutputOptions(*command, &arguments->connection);
   command->footer(
@@ -147,6 +149,7 @@ void AddTxn(CLI::App& kv, Action* action) {
   CLI::App* command =
       kv.add_subcommand("txn", "Compare, then write and read, in one atomic step. Read from standard input.");
   command->add_flag("-i,--interactive", arguments->interactive, "ask for each part");
+  AddFenceOptions(*command, &arguments->fence);
   AddConnectionOptions(*command, arguments.get());
   AddOutputOptions(*command, arguments.get());
   command->footer(

@@ -163,6 +163,7 @@ CLI::App* AddOne(CLI::App& lease, Action* action, const std::string& name, const
   const auto connection = std::make_shared<ConnectionArguments>();
   AddConnectionOptions(*command, connection.get());
   AddOutputOptions(*command, connection.get());
+  if (name == "revoke") AddFenceOptions(*command, &connection->fence);
   command->callback([arguments, connection, action, run, name] {
     static_cast<ConnectionArguments&>(*arguments) = *connection;
     *action = [arguments, run, name] {

@@ -428,6 +428,7 @@ void AddBench(CLI::App& app, Action* action) {
   AddFanOut(*bench, action);
   AddRangeLoad(*bench, action);
   AddLeaseStorm(*bench, action);
+  AddLockLoad(*bench, action);
   bench->footer("`quorate bench COMMAND --help` explains each.");
 }
 

@@ -1,4 +1,4 @@
-// `quorate bench watch`, `range` and `leases`: what single puts and gets do not show.
+// `quorate bench watch`, `range`, `leases` and `locks`: what single puts and gets do not show.
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
@@ -7,6 +7,7 @@
 
 #include "cli/bench/fan_out.h"
 #include "cli/bench/lease_storm.h"
+#include "cli/bench/lock_load.h"
 #include "cli/bench/range_load.h"
 #include "cli/bench/report.h"
 #include "cli/connection.h"
@@ -107,6 +108,32 @@ int Print(const LeaseStormReport& report, bool json) {
   return report.early > 0 ? kExitRefused : kExitGood;
 }
 
+int Print(const LockLoadReport& report, bool json) {
+  const auto grants = static_cast<double>(report.grants);
+  const double cpu_us = report.grants == 0 ? 0 : report.server_cpu_seconds * 1e6 / grants;
+  if (json) {
+    JsonObject out;
+    out.Add("op", "locks").Add("seconds", report.seconds).Add("ops", report.grants);
+    out.Add("ops_per_s", grants / report.seconds).Add("server_cpu_us_per_op", cpu_us);
+    out.Add("p50_ms", Milliseconds(report.p50_ns)).Add("p99_ms", Milliseconds(report.p99_ns));
+    out.Add("two_holders", report.two_holders).Add("old_tokens", report.old_tokens);
+    out.Add("error_count", CountErrors(report.errors)).Add("errors", ErrorsToJson(report.errors));
+    AddUsage(report, report.seconds, &out);
+    std::puts(out.Line().c_str());
+  } else {
+    std::printf("%.0f acquisitions/s; waited p50 %.3f ms  p99 %.3f ms; %.1f us of the servers' CPU for each\n",
+                grants / report.seconds, Milliseconds(report.p50_ns), Milliseconds(report.p99_ns), cpu_us);
+    std::printf("  two holders at once: %llu times; a token that did not grow: %llu times\n",
+                static_cast<unsigned long long>(report.two_holders),
+                static_cast<unsigned long long>(report.old_tokens));
+    PrintUsage(report, report.seconds);
+    for (const auto& [kind, count] : report.errors) {
+      std::printf("  repeated %llu x after: %s\n", static_cast<unsigned long long>(count), kind.c_str());
+    }
+  }
+  return report.two_holders > 0 || report.old_tokens > 0 || report.grants == 0 ? kExitRefused : kExitGood;
+}
+
 template <class Options, class Load>
 int RunService(const std::string& name, ServiceLoad<Options>& arguments, const Load& load) {
   Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
@@ -188,6 +215,28 @@ void AddRangeLoad(CLI::App& bench, Action* action) {
   command->footer(
       "Example, after `quorate bench fill --keys 1000000`:\n"
       "  quorate bench range --page 10000");
+}
+
+void AddLockLoad(CLI::App& bench, Action* action) {
+  const auto arguments = std::make_shared<ServiceLoad<LockLoadOptions>>();
+  LockLoadOptions& options = arguments->options;
+  CLI::App* command = AddService(bench, action, "locks", "Take and release locks, and check that they exclude.",
+                                 RunLockLoad, arguments);
+  const auto add = [command](const char* name, auto& value, const char* about, const CLI::Range& range) {
+    command->add_option(name, value, about)->check(range)->capture_default_str();
+  };
+  add("--clients", options.clients, "each takes one lock at a time", CLI::Range(1, 100'000));
+  add("--conns", options.conns, "connections that they share, at most", CLI::Range(1, 1000));
+  add("--locks", options.locks, "how many are used, uniformly", CLI::Range(1, 1'000'000));
+  add("--hold", options.hold_seconds, "how long each is held", CLI::Range(0.0, 30.0));
+  add("--seconds", options.seconds, "measured time", CLI::Range(0.1, 86400.0));
+  add("--warmup", options.warmup_seconds, "time before it that is not measured", CLI::Range(0.0, 3600.0));
+  command->add_flag("--v3lock", options.v3lock, "by etcd's lock service, which has no tokens");
+  command->footer(
+      "Members may be killed meanwhile: calls are repeated at the others. Exit status 1: a token did not grow, or two\n"
+      "held one lock at once, which only shows with --hold.\n"
+      "Example:\n"
+      "  quorate bench locks --clients 64 --hold 1ms --seconds 30");
 }
 
 void AddLeaseStorm(CLI::App& bench, Action* action) {

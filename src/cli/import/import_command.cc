@@ -90,6 +90,7 @@ void AddImport(CLI::App& app, Action* action) {
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
   etcd->add_flag("--json", arguments->to.json, "one JSON object in the end, for scripts");
+  AddFenceOptions(*etcd, &arguments->to.fence);
   AddSecurityOptions(*etcd, "", &arguments->to);
   AddSecurityOptions(*etcd, "from-", &arguments->from);
   etcd->footer(

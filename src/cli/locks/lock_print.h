@@ -1,0 +1,22 @@
+// How `quorate locks ls`, `show` and `graph` print. Thread rule: writes to standard output. Invariant: names and texts
+// are other people's, and reach the terminal as plain text on one line.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "quorate/locks.pb.h"
+
+namespace quorate::cli {
+
+// With \xHH for control characters, and for bytes that are no UTF-8.
+std::string Printable(std::string_view text);
+
+void PrintLocks(const v1::ListLocksResponse& list, bool json);   // a line for each lock
+void PrintQueues(const v1::ListLocksResponse& list, bool json);  // a line for each ticket
+void PrintIncidents(const v1::ListLocksResponse& list, bool json);
+// Who holds and who waits for what, with the tickets of one thread as one actor.
+void PrintLockGraph(const v1::ListLocksResponse& list, bool json);
+void PrintLockGraphAsDot(const v1::ListLocksResponse& list);
+
+}  // namespace quorate::cli
