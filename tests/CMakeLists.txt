@@ -60,6 +60,10 @@ quorate_process_test(transactions.recovery transactions/recovery_test.py)
 quorate_process_test(transactions.examples transactions/examples_test.py)
 set_tests_properties(transactions transactions.recovery transactions.examples PROPERTIES SKIP_RETURN_CODE 77)
 quorate_process_test(client_library client_library/client_library_test.py)
+add_executable(lock_cases client_library/lock_cases.cc)
+target_link_libraries(lock_cases PRIVATE quorate_client_library gtest gtest_main)
+target_compile_options(lock_cases PRIVATE -O0)
+quorate_protocol_test(process.lock_clients raft process/lock_clients_test.py)
 
 # The simulator's trace page, the status page and a websocket in a real browser; skipped where there is none.
 quorate_process_test(browser.trace_page browser/trace_page_test.py $<TARGET_FILE:quorate>)

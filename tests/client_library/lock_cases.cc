@@ -1,0 +1,209 @@
+// quorate/locks.h against three real members. tests/process/lock_clients_test.py starts them, and names them and their
+// processes in QUORATE_ENDPOINTS and MEMBER_PIDS.
+#include <gtest/gtest.h>
+#include <quorate/locks.h>
+
+#include <atomic>
+#include <csignal>
+#include <cstdlib>
+#include <sstream>
+#include <thread>
+#include <vector>
+
+namespace quorate {
+namespace {
+
+using namespace std::chrono_literals;
+
+template <class Condition>
+void Until(Condition condition) {
+  while (!condition()) std::this_thread::sleep_for(10ms);  // the caller of this program has the time limit
+}
+
+template <class T>
+bool Ready(const std::future<T>& future) {
+  return future.wait_for(0s) == std::future_status::ready;
+}
+
+void SignalMembers(int signal) {
+  std::istringstream pids(std::getenv("MEMBER_PIDS"));
+  for (pid_t pid = 0; pids >> pid;) kill(pid, signal);
+}
+
+struct Locks : testing::Test {
+  static bool Command(const std::string& words) {
+    return std::system(("\"$QUORATE_BINARY\" locks " + words).c_str()) == 0;
+  }
+  void AwaitWaiters(int count) const {
+    Until([&] { return Command("show " + name + " | grep -q ' " + std::to_string(count) + " waiting'"); });
+  }
+
+  const std::string name = testing::UnitTest::GetInstance()->current_test_info()->name();
+  const LockOptions patient{.ttl = 600s, .owner = "the same text"};
+  Client client{std::getenv("QUORATE_ENDPOINTS"), {.timeout = 60s}};
+  const Mutex mutex{client, name, patient};
+};
+
+TEST_F(Locks, ThreadsOfOneClientExcludeEachOtherAndTokensGrow) {
+  std::atomic<int> inside = 0;
+  std::atomic<std::int64_t> last = 0;
+  std::vector<std::jthread> threads(8);
+  for (std::jthread& thread : threads) {
+    thread = std::jthread([&] {
+      for (int i = 0; i < 15; ++i) {
+        const Grant grant = mutex.Lock().value();
+        EXPECT_EQ(++inside, 1);
+        EXPECT_LT(last.exchange(grant.token().number), grant.token().number);
+        std::this_thread::sleep_for(1ms);
+        --inside;
+      }
+    });
+  }
+}
+
+TEST_F(Locks, WhoGivesUpLeavesNothingInTheQueue) {
+  Grant grant = mutex.Lock().value();
+  EXPECT_EQ(mutex.TryLock().error().code, ErrorCode::kAlreadyExists);
+  EXPECT_EQ(mutex.TryLockFor(20ms).error().code, ErrorCode::kAlreadyExists);
+  EXPECT_EQ(mutex.Lock({.timeout = 20ms}).error().code, ErrorCode::kDeadlineExceeded);
+  for (int i = 0; i < 100; ++i) {  // at every stage of the way
+    std::stop_source cancel;
+    auto waiter = mutex.LockAsync({.stop = cancel.get_token()});
+    std::this_thread::sleep_for(i * 20us);
+    cancel.request_stop();
+    EXPECT_EQ(waiter.get().error().code, ErrorCode::kCancelled);
+  }
+  AwaitWaiters(0);
+  {
+    Client other(std::getenv("QUORATE_ENDPOINTS"), {.timeout = 60s});
+    (void)Mutex(other, name, patient).LockAsync();
+    AwaitWaiters(1);
+  }
+  (void)mutex.LockAsync();  // granted to nobody
+  grant.Release().value();
+  EXPECT_TRUE(mutex.Lock().ok());
+}
+
+TEST_F(Locks, ReadersHoldTogetherAndDoNotPassAWriter) {
+  const SharedMutex both(client, name, patient);
+  Grant first = both.Lock().value();
+  std::future<Reply<Grant>> asked[] = {both.shared().LockAsync(), both.shared().LockAsync(), both.shared().LockAsync()};
+  AwaitWaiters(3);
+  auto writer = both.LockAsync();
+  AwaitWaiters(4);
+  first.Release().value();
+  std::vector<Grant> readers;
+  for (auto& one : asked) readers.push_back(one.get().value());
+  EXPECT_EQ(readers[0].token().number, readers[2].token().number);
+  const TokenChecked checked = client.Do(CheckToken{readers[0].token()}).value();
+  EXPECT_TRUE(checked.holds && !checked.may_write);
+  EXPECT_FALSE(both.shared().TryLock().ok());
+  for (; !readers.empty(); readers.pop_back()) EXPECT_FALSE(Ready(writer));
+  EXPECT_GT(writer.get().value().token().number, checked.newest_token);
+}
+
+TEST_F(Locks, ASemaphoreHasItsPlaces) {
+  const Semaphore two(client, name, 2, patient);
+  Grant a = two.Lock().value();
+  Grant b = two.Lock().value();
+  EXPECT_LT(a.token().number, b.token().number);
+  EXPECT_EQ(two.TryLock().error().code, ErrorCode::kAlreadyExists);
+  a = std::move(b);
+  EXPECT_TRUE(two.TryLock().ok());
+}
+
+TEST_F(Locks, WritesShowTheirTokens) {
+  const std::string odd = " a,b=c%\n ü ";
+  client.Do(GuardKeys{odd, name}).value();
+  Grant grant = Mutex(client, odd, patient).Lock().value();
+  const Grant second = mutex.Lock().value();
+  const Txn write = Txn().If(grant.StillHeld()).Then(Put{name});
+  EXPECT_EQ(client.Put(name, "").error().code, ErrorCode::kFailedPrecondition);
+  EXPECT_TRUE(client.Do(Put{name}, {.fences = {second.token(), grant.token()}}).ok());
+  EXPECT_TRUE(client.Do(write).value().succeeded);
+  grant.Release().value();
+  EXPECT_EQ(client.Do(Delete{name}, grant.fenced()).error().code, ErrorCode::kFailedPrecondition);
+  EXPECT_FALSE(client.Do(write).value().succeeded);
+  client.Do(UnguardKeys{odd, name}).value();
+  EXPECT_TRUE(client.Put(name, "").ok());
+}
+
+TEST_F(Locks, ABreakIsToldWithoutWaitingForARenewal) {
+  std::promise<Error> lost;
+  Grant grant =
+      Mutex(client, name, {.ttl = 24h, .on_lost = [&](const Error& why) { lost.set_value(why); }}).Lock().value();
+  ASSERT_TRUE(Command("break " + name + " --why hangs"));
+  EXPECT_NE(lost.get_future().get().text.find("hangs"), std::string::npos);
+  EXPECT_TRUE(grant.lost().stop_requested());
+  EXPECT_EQ(grant.state(), Grant::State::kLost);
+  EXPECT_EQ(grant.Release().error().code, ErrorCode::kNotFound);
+}
+
+TEST_F(Locks, TheYoungestOfADeadlockFails) {
+  const Mutex other(client, "other", patient);
+  std::jthread older;
+  const Grant mine = mutex.Lock().value();
+  older = std::jthread([&] {
+    const Grant its = other.Lock().value();
+    EXPECT_TRUE(mutex.Lock().ok());
+  });
+  AwaitWaiters(1);
+  EXPECT_EQ(other.Lock().error().code, ErrorCode::kAborted);
+}
+
+TEST_F(Locks, AnElectionIsFollowed) {
+  const Election election(client, name, patient);
+  EXPECT_EQ(election.Leader().error().code, ErrorCode::kNotFound);
+  auto any = client.Async(FindElected{name, 0});
+  Grant ann = election.Campaign("ann").value();
+  const Elected first = any.get().value();
+  EXPECT_EQ(first.value, "ann");
+  const auto bob = election.CampaignAsync("bob");
+  auto next = client.Async(FindElected{name, first.token});
+  EXPECT_EQ(election.NextLeader(first, {.timeout = 50ms}).error().code, ErrorCode::kDeadlineExceeded);
+  ann.Release().value();
+  EXPECT_EQ(next.get().value().value, "bob");
+}
+
+TEST_F(Locks, ABarrierLetsWholeRoundsPass) {
+  const Barrier barrier(client, name, 3);
+  const auto present = [&] { return client.Get(Keys::Prefix(name + "/waiting/")).value().count; };
+  std::stop_source cancel;
+  auto quitter = barrier.WaitAsync({.stop = cancel.get_token()});
+  Until([&] { return present() == 1; });
+  cancel.request_stop();
+  EXPECT_FALSE(quitter.get().ok());
+  Until([&] { return present() == 0; });
+  std::vector<std::future<Reply<Done>>> parties(8);
+  for (auto& party : parties) party = barrier.WaitAsync();
+  Until([&] { return std::count_if(parties.begin(), parties.end(), Ready<Reply<Done>>) == 6 && present() == 2; });
+  EXPECT_TRUE(barrier.Wait().ok());
+  for (auto& party : parties) EXPECT_TRUE(party.get().ok());
+}
+
+TEST_F(Locks, BadRequestsAreRefused) {
+  for (const TakeLock& bad :
+       {TakeLock{}, TakeLock{std::string(1 << 20, 'x')}, TakeLock{name, TakeLock::Mode::kSemaphore},
+        TakeLock{.name = name, .options = {0s}}, TakeLock{.name = name, .options = {876'000h}}}) {
+    EXPECT_EQ(client.Do(bad).error().code, ErrorCode::kInvalidArgument);
+  }
+  EXPECT_EQ(Barrier(client, name, 0).Wait().error().code, ErrorCode::kInvalidArgument);
+}
+
+TEST_F(Locks, WhoIsCutOffIsInDoubtAndThenLostAndACandidateFails) {
+  std::atomic<int> doubts = 0;
+  const Election election(client, name, {.ttl = 3s, .on_in_doubt = [&] { ++doubts; }});
+  const Grant grant = election.Campaign("ann").value();
+  auto candidate = election.CampaignAsync("bob");
+  AwaitWaiters(1);
+  SignalMembers(SIGSTOP);
+  Until([&] { return grant.lost().stop_requested(); });
+  EXPECT_GE(doubts, 1);
+  EXPECT_EQ(candidate.get().error().code, ErrorCode::kUnavailable);
+  SignalMembers(SIGCONT);
+  EXPECT_GT(mutex.Lock().value().token().number, grant.token().number) << "behind its own old grant";
+  EXPECT_EQ(grant.state(), Grant::State::kLost);
+}
+
+}  // namespace
+}  // namespace quorate
