@@ -54,10 +54,11 @@ check: packages-build packages-check
 format: packages-check
 	@git ls-files 'src/*.h' 'src/*.cc' 'tests/*.cc' 'bench/*.cc' | xargs clang-format-16 -i
 
-bench: build packages-peers
+bench: build packages-peers packages-zookeeper
 	@ninja -C build/release echo_server
 	@tools/run-bench
 	@bench/protocols.py
+	@bench/locks.py
 
 fuzz: packages-build packages-fuzz
 	@tools/fuzz $(if $(FUZZ_SECONDS),--seconds $(FUZZ_SECONDS))

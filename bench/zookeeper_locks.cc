@@ -1,0 +1,139 @@
+// The load of `quorate bench locks` for ZooKeeper, by the lock recipe of its manual: create a sequential ephemeral
+// node, list its siblings, watch the one before it, list again. Like that command: one thread, a connection for each
+// client.
+//
+//   zookeeper_locks CLIENTS LOCKS WARMUP-SECONDS SECONDS HOST:PORT...
+//
+// Prints an empty line when the measured time begins, then the acquisitions in it. Built and run by locks.py.
+#include <poll.h>
+#include <zookeeper/zookeeper.h>
+
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
+#include <string>
+#include <vector>
+
+namespace {
+
+int locks = 0;
+int folders = 0;
+long grants = 0;
+bool ending = false;
+std::size_t idle = 0;
+
+struct Client {
+  zhandle_t* handle = nullptr;
+  std::string lock;
+  std::string node;
+};
+
+void Must(int result, int also_good = ZOK) {
+  if (result == ZOK || result == also_good) return;
+  std::fprintf(stderr, "zookeeper_locks: %s\n", zerror(result));
+  std::exit(1);
+}
+
+Client& Of(const void* context) {
+  return *static_cast<Client*>(const_cast<void*>(context));
+}
+
+void Take(Client& client);
+void List(Client& client);
+
+void OnListed(int result, const String_vector* nodes, const void* context) {
+  Must(result);
+  Client& client = Of(context);
+  std::string before;
+  for (int i = 0; i < nodes->count; ++i) {
+    if (nodes->data[i] < client.node && nodes->data[i] > before) before = nodes->data[i];
+  }
+  if (before.empty()) {
+    ++grants;
+    const auto released = [](int deleted, const void* whose) {
+      Must(deleted);
+      Take(Of(whose));
+    };
+    return Must(zoo_adelete(client.handle, (client.lock + client.node).c_str(), -1, released, &client));
+  }
+  const auto gone = [](zhandle_t*, int event, int, const char*, void* whose) {
+    if (event == ZOO_DELETED_EVENT) List(Of(whose));
+  };
+  const auto watched = [](int found, const char*, int, const Stat*, const void* whose) {
+    Must(found, ZNONODE);
+    if (found == ZNONODE) List(Of(whose));
+  };
+  Must(zoo_awget(client.handle, (client.lock + before).c_str(), gone, &client, watched, &client));
+}
+
+void List(Client& client) {
+  Must(zoo_aget_children(client.handle, client.lock.substr(0, client.lock.size() - 1).c_str(), 0, OnListed, &client));
+}
+
+void Create(Client& client, const std::string& path, int flags, string_completion_t then) {
+  Must(zoo_acreate(client.handle, path.c_str(), "", 0, &ZOO_OPEN_ACL_UNSAFE, flags, then, &client));
+}
+
+void Take(Client& client) {
+  if (ending) {
+    ++idle;
+    return;
+  }
+  client.lock = "/lock" + std::to_string(std::rand() % locks) + "/";
+  Create(client, client.lock + "n", ZOO_EPHEMERAL | ZOO_SEQUENCE, [](int result, const char* path, const void* whose) {
+    Must(result);
+    Of(whose).node = path + Of(whose).lock.size();
+    List(Of(whose));
+  });
+}
+
+void Run(std::vector<Client>& clients, double seconds) {
+  const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(seconds);
+  std::vector<pollfd> sockets(clients.size(), {-1, 0, 0});
+  while (std::chrono::steady_clock::now() < end) {
+    for (std::size_t i = 0; i < clients.size(); ++i) {
+      pollfd& socket = sockets[i];
+      if (socket.fd >= 0 && socket.revents == 0) continue;
+      const int ready =
+          (socket.revents & ~POLLOUT ? ZOOKEEPER_READ : 0) | (socket.revents & POLLOUT ? ZOOKEEPER_WRITE : 0);
+      if (ready != 0) Must(zookeeper_process(clients[i].handle, ready), ZNOTHING);
+      int interest = 0;
+      timeval unused{};
+      Must(zookeeper_interest(clients[i].handle, &socket.fd, &interest, &unused));
+      socket.events = interest & ZOOKEEPER_WRITE ? POLLIN | POLLOUT : POLLIN;
+    }
+    poll(sockets.data(), sockets.size(), 10);
+  }
+}
+
+}  // namespace
+
+int main(int count, char** arguments) {
+  if (count < 6) return 2;
+  zoo_set_debug_level(ZOO_LOG_LEVEL_ERROR);
+  std::vector<Client> clients(std::stoi(arguments[1]));
+  locks = std::stoi(arguments[2]);
+  for (std::size_t i = 0; i < clients.size(); ++i) {
+    clients[i].handle = zookeeper_init(arguments[5 + i % (count - 5)], nullptr, 30'000, nullptr, nullptr, 0);
+  }
+  for (const Client& client : clients) {
+    while (zoo_state(client.handle) != ZOO_CONNECTED_STATE) Run(clients, 0.01);
+  }
+  for (int i = 0; i < locks; ++i) {
+    Create(clients[0], "/lock" + std::to_string(i), 0, [](int result, const char*, const void*) {
+      Must(result, ZNODEEXISTS);
+      ++folders;
+    });
+  }
+  while (folders < locks) Run(clients, 0.01);
+  for (Client& client : clients) Take(client);
+  Run(clients, std::stod(arguments[3]));
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);
+  std::puts("");
+  grants = 0;
+  Run(clients, std::stod(arguments[4]));
+  std::printf("%ld\n", grants);
+  ending = true;  // nothing stays in a queue for the next run
+  while (idle < clients.size()) Run(clients, 0.01);
+  for (Client& client : clients) zookeeper_close(client.handle);
+}
