@@ -25,7 +25,7 @@ servers: typing.Any = importlib.import_module("servers")  # which has no types
 
 JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
 LOADS = {"one client, free lock": (1, 1), "64 contenders, one lock": (64, 1), "1,000 locks, 64 clients": (64, 1000)}
-WARMUP_SECONDS, JIT_SECONDS = 0.3, 5
+WARMUP_SECONDS, JIT_SECONDS = 0.3, 10
 
 
 class Figure(typing.NamedTuple):
@@ -36,7 +36,7 @@ class Figure(typing.NamedTuple):
 class ZooKeeper(servers.Cluster):  # type: ignore[misc]
     def __init__(self, nodes: int, directory: pathlib.Path) -> None:
         main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-        super().__init__(JAR.resolve().stem.replace("zookeeper-", "ZooKeeper "), nodes, directory,
+        super().__init__(next(JAR.parent.glob("zookeeper-[0-9]*.jar")).stem.replace("zookeeper-", "ZooKeeper "), nodes, directory,
                          lambda _, i: ["java", "-Xms1g", "-Xmx1g", "-cp", str(JAR), main, f"./n{i + 1}/zoo.cfg"])
 
     def start(self, i: int) -> None:
@@ -83,12 +83,19 @@ def bench(cluster: typing.Any, seconds: float, words: str) -> Figure:
 
 
 def recipe(program: pathlib.Path, cluster: ZooKeeper, seconds: float, clients: int, locks: int) -> Figure:
-    with subprocess.Popen([program, *map(str, (clients, locks, WARMUP_SECONDS, seconds)), *leader_first(cluster)], stdout=subprocess.PIPE) as load:
-        assert load.stdout
-        load.stdout.readline()
-        before = cluster.cpu_seconds()
-        grants = int(load.stdout.readline())
-        return Figure(grants / seconds, (cluster.cpu_seconds() - before) * 1e6 / grants)
+    """A round in which a connection fails does not count against ZooKeeper: it is made again."""
+    for _ in range(3):
+        command = [*map(str, (program, clients, locks, WARMUP_SECONDS, seconds)), *leader_first(cluster)]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as load:
+            assert load.stdout
+            load.stdout.readline()
+            before = cluster.cpu_seconds()
+            grants = int(load.stdout.readline() or 0)
+            used = cluster.cpu_seconds() - before
+        if load.returncode == 0 and grants > 0:
+            return Figure(grants / seconds, used * 1e6 / grants)
+        print(*map(cluster.status, cluster.clients), file=sys.stderr)
+    sys.exit(f"{cluster.name} grants no locks")
 
 
 def medians(rounds: int, *loads: typing.Callable[[], Figure]) -> list[Figure]:
@@ -102,7 +109,7 @@ def table(nodes: int, program: pathlib.Path, seconds: float, rounds: int) -> typ
           servers.Cluster(name, nodes, directory / "etcd", servers.etcd_command(binary)) as etcd,
           ZooKeeper(nodes, directory / "zookeeper") as keeper):
         for load in LOADS.values():
-            recipe(program, keeper, JIT_SECONDS * nodes, *load)
+            recipe(program, keeper, JIT_SECONDS, *load)
         yield f"| nodes: {nodes} | Quorate | {name} | {keeper.name} | times etcd's | times ZooKeeper's | CPU against the lower |"
         yield "|---|---|---|---|---|---|---|"
         ours = functools.partial(bench, quorate, seconds)

@@ -6,6 +6,7 @@
 //
 // Prints an empty line when the measured time begins, then the acquisitions in it. Built and run by locks.py.
 #include <poll.h>
+#include <unistd.h>
 #include <zookeeper/zookeeper.h>
 
 #include <chrono>
@@ -16,6 +17,7 @@
 
 namespace {
 
+const std::string prefix = "/" + std::to_string(getpid()) + "-";  // a run that failed leaves its locks held
 int locks = 0;
 int folders = 0;
 long grants = 0;
@@ -79,7 +81,7 @@ void Take(Client& client) {
     ++idle;
     return;
   }
-  client.lock = "/lock" + std::to_string(std::rand() % locks) + "/";
+  client.lock = prefix + std::to_string(std::rand() % locks) + "/";
   Create(client, client.lock + "n", ZOO_EPHEMERAL | ZOO_SEQUENCE, [](int result, const char* path, const void* whose) {
     Must(result);
     Of(whose).node = path + Of(whose).lock.size();
@@ -90,10 +92,11 @@ void Take(Client& client) {
 void Run(std::vector<Client>& clients, double seconds) {
   const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(seconds);
   std::vector<pollfd> sockets(clients.size(), {-1, 0, 0});
+  bool quiet = true;  // then all get their turn, to connect or to ping
   while (std::chrono::steady_clock::now() < end) {
     for (std::size_t i = 0; i < clients.size(); ++i) {
       pollfd& socket = sockets[i];
-      if (socket.fd >= 0 && socket.revents == 0) continue;
+      if (!quiet && socket.revents == 0) continue;
       const int ready =
           (socket.revents & ~POLLOUT ? ZOOKEEPER_READ : 0) | (socket.revents & POLLOUT ? ZOOKEEPER_WRITE : 0);
       if (ready != 0) Must(zookeeper_process(clients[i].handle, ready), ZNOTHING);
@@ -102,7 +105,7 @@ void Run(std::vector<Client>& clients, double seconds) {
       Must(zookeeper_interest(clients[i].handle, &socket.fd, &interest, &unused));
       socket.events = interest & ZOOKEEPER_WRITE ? POLLIN | POLLOUT : POLLIN;
     }
-    poll(sockets.data(), sockets.size(), 10);
+    quiet = poll(sockets.data(), sockets.size(), 10) == 0;
   }
 }
 
@@ -114,13 +117,13 @@ int main(int count, char** arguments) {
   std::vector<Client> clients(std::stoi(arguments[1]));
   locks = std::stoi(arguments[2]);
   for (std::size_t i = 0; i < clients.size(); ++i) {
-    clients[i].handle = zookeeper_init(arguments[5 + i % (count - 5)], nullptr, 30'000, nullptr, nullptr, 0);
+    clients[i].handle = zookeeper_init(arguments[5 + i % (count - 5)], nullptr, 6'000, nullptr, nullptr, 0);
   }
   for (const Client& client : clients) {
     while (zoo_state(client.handle) != ZOO_CONNECTED_STATE) Run(clients, 0.01);
   }
   for (int i = 0; i < locks; ++i) {
-    Create(clients[0], "/lock" + std::to_string(i), 0, [](int result, const char*, const void*) {
+    Create(clients[0], prefix + std::to_string(i), 0, [](int result, const char*, const void*) {
       Must(result, ZNODEEXISTS);
       ++folders;
     });

@@ -39,7 +39,7 @@ std::string Person(const std::string& text, const std::string& user) {
 }
 
 std::string GuardsText(const v1::Lock& lock) {
-  return lock.guards().empty() ? "-" : Printable(Joined({lock.guards().begin(), lock.guards().end()}, " "));
+  return lock.guards().empty() ? "-" : Printable(cli::Joined({lock.guards().begin(), lock.guards().end()}, " "));
 }
 
 JsonObject TicketJson(const std::string& lock, const v1::Ticket& ticket) {
@@ -158,7 +158,7 @@ void PrintIncidents(const v1::ListLocksResponse& list, bool json) {
       PrintLine(out.AddBytes("who", one.who()).AddBytes("why", one.why()).AddBytes("what", one.what()).Line());
       continue;
     }
-    std::string line = Joined({time, one.name(), kind}, " ");
+    std::string line = cli::Joined({time, one.name(), kind}, " ");
     if (!one.who().empty() || !one.user().empty()) line += " by " + Person(one.who(), one.user());
     if (!one.why().empty()) line += " (" + one.why() + ")";
     PrintLine(Printable(line + ": " + one.what()));
