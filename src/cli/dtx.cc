@@ -13,6 +13,7 @@
 #include "cli/dtx_drivers.h"
 #include "cli/endpoint_print.h"
 #include "cli/json.h"
+#include "cli/output.h"
 #include "client/ledger/ledger_client.h"
 #include "dtx/host.h"
 #include "txn/names.h"
@@ -66,7 +67,7 @@ void PrintEntry(const txn::Entry& entry, bool json) {
   std::printf("%s %-6s begun %s decided %s databases %s%s%s\n", entry.id.c_str(),
               std::string(txn::OutcomeName(entry.outcome)).c_str(), Time(entry.begun_ms).c_str(),
               Time(entry.decided_ms).c_str(), databases.empty() ? "-" : databases.c_str(),
-              entry.why.empty() ? "" : " why ", entry.why.c_str());
+              entry.why.empty() ? "" : " why ", Printable(entry.why).c_str());
 }
 
 int List(const DtxArguments& arguments) {

@@ -94,6 +94,22 @@ std::string HexEscaped(std::string_view bytes) {
   return out;
 }
 
+std::string Printable(std::string_view text) {
+  const bool utf8 = IsUtf8(text);
+  std::string out;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(text[i]);
+    if (utf8 && byte == 0xc2 && static_cast<unsigned char>(text[i + 1]) < 0xa0) {  // U+0080 to U+009F control, too
+      out += HexEscaped(text.substr(i++, 2));
+    } else if (byte < ' ' || byte == 0x7f || (byte > 0x7f && !utf8)) {
+      out += HexEscaped(text.substr(i, 1));
+    } else {
+      out += text[i];
+    }
+  }
+  return out;
+}
+
 void PrintLine(std::string_view text) {
   std::fwrite(text.data(), 1, text.size(), stdout);
   std::fputc('\n', stdout);

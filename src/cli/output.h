@@ -30,6 +30,9 @@ std::string EtcdJson(const google::protobuf::Message& message);
 // "\x66\x6f" as --hex prints keys and values.
 std::string HexEscaped(std::string_view bytes);
 
+// With \xHH for control characters, and for bytes that are no UTF-8.
+std::string Printable(std::string_view text);
+
 void PrintLine(std::string_view text);
 
 // True when the format is one of a whole message; then it is printed.

@@ -99,22 +99,6 @@ std::string EdgeText(const LockEdge& edge) {
 
 }  // namespace
 
-std::string Printable(std::string_view text) {
-  const bool utf8 = IsUtf8(text);
-  std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    if (utf8 && byte == 0xc2 && static_cast<unsigned char>(text[i + 1]) < 0xa0) {  // U+0080 to U+009F control, too
-      out += HexEscaped(text.substr(i++, 2));
-    } else if (byte < ' ' || byte == 0x7f || (byte > 0x7f && !utf8)) {
-      out += HexEscaped(text.substr(i, 1));
-    } else {
-      out += text[i];
-    }
-  }
-  return out;
-}
-
 void PrintLocks(const v1::ListLocksResponse& list, bool json) {
   if (json) return PrintLocksAsJson(list);
   Table table({"NAME", "MODE", "HOLDERS", "WAITERS", "TOKEN", "AGE", "LEFT", "GUARDS", "OWNER"});

@@ -2,15 +2,9 @@
 // are other people's, and reach the terminal as plain text on one line.
 #pragma once
 
-#include <string>
-#include <string_view>
-
 #include "quorate/locks.pb.h"
 
 namespace quorate::cli {
-
-// With \xHH for control characters, and for bytes that are no UTF-8.
-std::string Printable(std::string_view text);
 
 void PrintLocks(const v1::ListLocksResponse& list, bool json);   // a line for each lock
 void PrintQueues(const v1::ListLocksResponse& list, bool json);  // a line for each ticket

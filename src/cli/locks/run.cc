@@ -14,6 +14,7 @@
 
 #include "cli/locks/lock_print.h"
 #include "cli/locks/warden.h"
+#include "cli/output.h"
 #include "client/boot_time.h"
 
 namespace quorate::cli {
