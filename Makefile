@@ -58,6 +58,7 @@ bench: build packages-peers
 	@ninja -C build/release echo_server
 	@tools/run-bench
 	@bench/protocols.py
+	@bench/cores.py
 
 fuzz: packages-build packages-fuzz
 	@tools/fuzz $(if $(FUZZ_SECONDS),--seconds $(FUZZ_SECONDS))

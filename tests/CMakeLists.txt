@@ -5,10 +5,16 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # What is not Raft: every suite that knows protocols runs on each of them, with label `process` on one, with `matrix` on the others.
 set(QUORATE_OTHER_PROTOCOLS paxos zab)
 
+# These have all their clients on edges, whatever the machine; `make test-full` runs every suite so besides.
+set(QUORATE_ON_EDGES process.kill.paxos process.catch_up.paxos process.set_back.paxos process.snapshot.zab compat.grpc.zab compat.kube.zab)
+
 function(quorate_labelled_test name label protocol)
   add_test(NAME ${name} COMMAND ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 3600
                        ENVIRONMENT "QUORATE_BINARY=$<TARGET_FILE:quorate>;QUORATE_PROTOCOL=${protocol}")
+  if(name IN_LIST QUORATE_ON_EDGES)
+    set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT QUORATE_REACTORS=3 QUORATE_HOME_CONNECTIONS=0)
+  endif()
 endfunction()
 
 function(quorate_process_test name script)
@@ -51,6 +57,7 @@ set_tests_properties(process.drivers PROPERTIES SKIP_RETURN_CODE 77)
 quorate_process_test(process.flags process/flags_test.py)
 quorate_process_test(process.metrics process/metrics_test.py)
 quorate_process_test(process.service process/service_test.py)
+quorate_process_test(process.reactors process/reactors_test.py)
 quorate_process_test(process.tls process/tls_test.py)
 quorate_process_test(docs.pages docs/pages_test.py)
 quorate_protocol_test(process.auth raft process/auth_test.py)

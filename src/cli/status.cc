@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <map>
 #include <memory>
 #include <optional>
@@ -27,7 +28,8 @@ struct Report {
   etcdserverpb::StatusResponse status;
   std::optional<etcdserverpb::HashKVResponse> hash;
   Status hash_failure;
-  std::string build;  // its version of Quorate; empty for an etcd
+  std::string build;                                     // its version of Quorate; empty for an etcd
+  std::vector<std::pair<std::string, double>> reactors;  // and the share of the last second that each was busy
 };
 
 // /version says it beside what etcd has there.
@@ -38,6 +40,20 @@ std::string AskBuild(const client::Endpoint& endpoint) {
   if (at == std::string::npos) return "";
   const std::size_t begin = at + name.size();
   return answer.substr(begin, answer.find('"', begin) - begin);
+}
+
+std::vector<std::pair<std::string, double>> AskReactors(const client::Endpoint& endpoint) {
+  const std::string metrics = HttpGet(endpoint, "/metrics").value_or("");
+  const std::string before = "\nquorate_reactor_busy_ratio{reactor=\"";
+  std::vector<std::pair<std::string, double>> reactors;
+  for (std::size_t at = metrics.find(before); at != std::string::npos; at = metrics.find(before, at)) {
+    at += before.size();
+    const std::size_t end = metrics.find("\"}", at);
+    if (end == std::string::npos) break;
+    const double busy = std::strtod(metrics.c_str() + end + 2, nullptr);
+    if (busy >= 0 && busy <= 1) reactors.emplace_back(metrics.substr(at, end - at), busy);
+  }
+  return reactors;
 }
 
 Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& arguments) {
@@ -53,6 +69,7 @@ Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& ar
   if (status.ok()) {
     report.status = *std::move(status);
     report.build = AskBuild(endpoint);
+    if (!report.build.empty()) report.reactors = AskReactors(endpoint);
   } else {
     report.failure = status.status();
   }
@@ -128,6 +145,10 @@ void PrintJson(const Report& report, const std::map<std::uint64_t, std::string>&
       line.Add("compact_revision", std::int64_t{report.hash->compact_revision()});
     }
     line.Add("quorate_version", report.build);
+    std::vector<JsonObject> reactors;
+    for (const auto& [reactor, busy] : report.reactors)
+      reactors.emplace_back().AddBytes("name", reactor).Add("busy", busy);
+    line.Add("reactors", reactors);
     line.Add("errors", std::vector<std::string>(status.errors().begin(), status.errors().end()));
   }
   std::puts(line.Line().c_str());
@@ -143,6 +164,15 @@ std::string Size(std::int64_t bytes) {
     std::snprintf(text, sizeof text, "%lld KiB", static_cast<long long>(bytes / 1024));
   }
   return text;
+}
+
+// "40/71/68": home first.
+std::string Busy(const Report& report) {
+  std::string text;
+  for (const auto& [name, busy] : report.reactors) {
+    text.append(text.empty() ? "" : "/").append(std::to_string(static_cast<int>(100 * busy)));
+  }
+  return text.empty() ? "?" : text;
 }
 
 std::vector<std::string> Row(const Report& report, const std::map<std::uint64_t, std::string>& names) {
@@ -167,7 +197,8 @@ std::vector<std::string> Row(const Report& report, const std::map<std::uint64_t,
           std::to_string(status.raftindex()) + "/" + std::to_string(status.raftappliedindex()),
           Size(status.dbsize()) + (status.dbsizequota() > 0 ? " of " + Size(status.dbsizequota()) : ""),
           hash,
-          report.build.empty() ? "none" : report.build};
+          report.build.empty() ? "none" : report.build,
+          Busy(report)};
 }
 
 }  // namespace
@@ -180,7 +211,7 @@ int RunStatus(const ConnectionArguments& arguments) {
   AskHashes(&reports);
   const std::map<std::uint64_t, std::string> names = AskNames(reports);
   Table table({"ENDPOINT", "NAME", "ID", "VERSION", "LEADER", "TERM", "REVISION", "COMMIT/APPLIED", "DB SIZE",
-               "HASH@REV", "QUORATE"});
+               "HASH@REV", "QUORATE", "BUSY%"});
   bool good = true;
   for (const Report& report : reports) {
     good = good && report.failure.ok();
@@ -223,6 +254,7 @@ void AddStatus(CLI::App& app, Action* action) {
       "have:\n"
       "equal hashes mean equal content. VERSION is the etcd that a member speaks as, QUORATE its own. Exit status 1 "
       "when an endpoint cannot be reached or hashes differ.\n"
+      "BUSY% is how much of the last second each reactor ran: the home thread, then those of --reactors.\n"
       "Examples:\n"
       "  quorate status --endpoints 127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579\n"
       "  quorate status --json | jq -r 'select(.is_leader) | .endpoint'");

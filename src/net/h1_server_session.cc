@@ -148,18 +148,18 @@ void H1ServerSession::Respond(HttpResponse response) {
 void H1ServerSession::AddOutput(std::size_t bytes) {
   if (exchange_ == nullptr || exchange_->held_bytes() == 0) taken_at_ns_ = Reactor::NowNs();
   context_.metrics.output_bytes += bytes;
+  context_.OverTotalOutput();
 }
 
 void H1ServerSession::TakeOutput(std::size_t bytes) {
   if (bytes == 0) return;
-  const std::size_t cap = context_.limits.total_output_bytes;
-  const bool was_over = context_.metrics.held_bytes() > cap;
+  const bool was_over = context_.OverTotalOutput();
   context_.metrics.output_bytes -= bytes;
-  if (was_over && context_.metrics.held_bytes() <= cap) context_.feed();
+  if (!context_.OverTotalOutput() && was_over) context_.feed();
 }
 
 bool H1ServerSession::HasRoom(AnswerSize size) const {
-  const bool over_total = context_.metrics.held_bytes() > context_.limits.total_output_bytes;
+  const bool over_total = context_.OverTotalOutput();
   const std::size_t cap = over_total ? kLargeAnswerBytes : context_.limits.connection_output_bytes;
   const std::size_t held = output_.size() - output_sent_ + (exchange_ == nullptr ? 0 : exchange_->held_bytes());
   return held <= cap && (size == AnswerSize::kSmall || !over_total);

@@ -209,8 +209,17 @@ void H2ServerSession::AfterFlush() {
     }
   }
   if (!over_total_cap()) context_.feed();  // what this socket took may be what others waited for
-  if (!waiting_.empty() && over_total_cap()) Starve();
-  if (waiting_.empty() || output_bytes_ + unsent_bytes() > output_cap() / 2) return;
+  if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
+  if (!waiting_.empty()) AwaitRoom();
+}
+
+void H2ServerSession::AwaitRoom() {
+  if (over_total_cap()) return Starve();
+  // Another reactor has made room since they looked. With more than this, the connection's own flushes come.
+  if (output_bytes_ + unsent_bytes() <= context_.limits.connection_output_bytes / 2) Touch();
+}
+
+void H2ServerSession::ResumeWaiting() {
   bool resumed = false;
   std::vector<std::int32_t> waiting = std::exchange(waiting_, {});
   std::erase_if(waiting, [&](std::int32_t id) {
@@ -228,6 +237,7 @@ void H2ServerSession::AfterFlush() {
 void H2ServerSession::AddUnfinished(std::size_t before, std::size_t now) {
   unfinished_bytes_ += now - before;  // modulo 2^64: it may be less
   context_.metrics.unfinished_bytes += now - before;
+  if (now != before) context_.OverTotalUnfinished();
 }
 
 void H2ServerSession::AddOutput(std::size_t bytes) {
@@ -237,6 +247,7 @@ void H2ServerSession::AddOutput(std::size_t bytes) {
   }
   output_bytes_ += bytes;
   context_.metrics.output_bytes += bytes;
+  context_.OverTotalOutput();
 }
 
 void H2ServerSession::TakeOutput(std::size_t bytes) {
@@ -249,7 +260,7 @@ void H2ServerSession::TakeOutput(std::size_t bytes) {
   const bool over = over_total_cap();
   output_bytes_ -= bytes;
   context_.metrics.output_bytes -= bytes;
-  if (over && !over_total_cap()) context_.feed();
+  if (!over_total_cap() && over) context_.feed();
 }
 
 void H2ServerSession::Starve() {

@@ -48,18 +48,19 @@ class H2ServerSession final : public H2Transport, public ServerConnection {
 
   void Attach(std::unique_ptr<ServerCallImpl> call);
   void Detach(ServerCallImpl& call);
-  bool over_total_cap() const { return context_.metrics.held_bytes() > context_.limits.total_output_bytes; }
+  bool over_total_cap() const { return context_.OverTotalOutput(); }
   std::size_t output_cap() const {
     return over_total_cap() ? kLargeAnswerBytes : context_.limits.connection_output_bytes;
   }
   bool over_output_cap() const { return output_bytes_ + unsent_bytes() > output_cap(); }
   void AddUnfinished(std::size_t before, std::size_t now);  // of one call
   bool over_unfinished_cap() const {
-    return unfinished_bytes_ > context_.limits.max_unfinished_message_bytes &&
-           context_.metrics.unfinished_bytes > context_.limits.total_unfinished_message_bytes;
+    return unfinished_bytes_ > context_.limits.max_unfinished_message_bytes && context_.OverTotalUnfinished();
   }
   void AddOutput(std::size_t bytes);
   void TakeOutput(std::size_t bytes);
+  void ResumeWaiting();
+  void AwaitRoom();  // for calls that wait: sees to it that they are looked at again
   void Starve();
   void OnPing();
   void OnPingAck();

@@ -1,6 +1,8 @@
 #include "net/listener.h"
 
+#include <algorithm>
 #include <array>
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <set>
@@ -128,6 +130,8 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
 
   void Forget(ServerConnection* gone) {
     --metrics.connections_open;
+    --assigned;
+    context.OverTotalOutput();
     // Its destruction waits for the end of the turn: it is usually running.
     const auto found = connections.find(gone);
     if (found == connections.end()) return;
@@ -150,10 +154,17 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     stuck_check.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
       if (error) return;
       self->checking = false;
-      const std::uint64_t since = Reactor::NowNs() - self->limits.stuck_after_ns;
-      self->ForEach([since](ServerConnection& connection) { connection.AbortIfStuck(since); });
+      self->AbortStuck();
+      for (Impl* other : *self->port) {
+        if (other != self.get()) boost::asio::post(other->context.reactor.context(), [other] { other->AbortStuck(); });
+      }
       self->FeedStarved();  // who still finds no room starves again
     });
+  }
+
+  void AbortStuck() {
+    const std::uint64_t since = Reactor::NowNs() - limits.stuck_after_ns;
+    ForEach([since](ServerConnection& connection) { connection.AbortIfStuck(since); });
   }
 
   void FeedStarved() {
@@ -164,10 +175,28 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     if (drained && connections.empty()) std::exchange(drained, nullptr)();
   }
 
-  void Add(Acceptor::Protocol::socket socket, env::TlsContext* tls) {
-    if (connections.size() >= limits.max_connections) {
+  void Assign(Acceptor::Protocol::socket socket, const std::shared_ptr<env::TlsContext>& tls) {
+    std::size_t open = 0;
+    for (const Impl* one : *port) open += one->assigned;
+    if (open >= limits.max_connections) {
       ++metrics.connections_refused;
       return;  // the socket closes itself
+    }
+    if (port->size() == 1 || (tls == nullptr && assigned < limits.connections_kept)) {
+      ++assigned;
+      return Add(std::move(socket), tls.get());
+    }
+    Impl* const taker = *std::min_element(port->begin() + 1, port->end(),
+                                          [](const Impl* a, const Impl* b) { return a->assigned < b->assigned; });
+    ++taker->assigned;
+    boost::asio::post(taker->context.reactor.context(),
+                      [taker, socket = std::move(socket), tls]() mutable { taker->Add(std::move(socket), tls.get()); });
+  }
+
+  void Add(Acceptor::Protocol::socket socket, env::TlsContext* tls) {
+    if (!accepting) {
+      --assigned;
+      return;
     }
     ++metrics.connections_accepted;
     ++metrics.connections_open;
@@ -179,6 +208,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   }
 
   void StopAccepting() {
+    accepting = false;
     for (const auto& acceptor : acceptors) acceptor->Close();
   }
 
@@ -197,7 +227,11 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     for (const auto& connection : all) act(*connection);
   }
 
-  const ServerLimits limits;
+  ServerLimits limits;
+  // All listeners of the port; the first accepts.
+  std::shared_ptr<std::vector<Impl*>> port = std::make_shared<std::vector<Impl*>>(1, this);
+  std::atomic<std::size_t> assigned = 0;  // its connections, with those on their way to it
+  bool accepting = true;
   ServerMetrics metrics;
   std::vector<std::shared_ptr<Acceptor>> acceptors;
   boost::asio::steady_timer stuck_check;
@@ -224,14 +258,27 @@ Result<std::uint16_t> Listener::Bind(const std::string& host, std::uint16_t port
   Impl* const impl = impl_.get();  // which closes it
   const auto acceptor = std::make_shared<Acceptor>(
       impl_->context.reactor.context(),
-      [impl, tls = std::move(tls)](Acceptor::Protocol::socket socket) { impl->Add(std::move(socket), tls.get()); });
+      [impl, tls = std::move(tls)](Acceptor::Protocol::socket socket) { impl->Assign(std::move(socket), tls); });
   impl_->acceptors.push_back(acceptor);
   Result<std::uint16_t> bound = acceptor->Bind(host, port);
   if (!bound.ok()) impl_->StopAccepting();
   return bound;
 }
 
+void Listener::ShareWith(Listener& other) {
+  impl_->port->push_back(other.impl_.get());
+  other.impl_->port = impl_->port;
+  other.impl_->context.held.Join(impl_->context.held);
+  other.impl_->context.unfinished.Join(impl_->context.unfinished);
+  // Connections are spread evenly, so this limit can be.
+  const std::size_t takers = impl_->port->size() - 1;
+  for (std::size_t i = 1; i <= takers; ++i) {
+    (*impl_->port)[i]->limits.connections_awake = impl_->limits.connections_awake / takers;
+  }
+}
+
 void Listener::Accept() {
+  impl_->accepting = true;
   for (const auto& acceptor : impl_->acceptors) acceptor->Accept();
 }
 
@@ -255,6 +302,29 @@ void Listener::Close() {
 
 const ServerMetrics& Listener::metrics() const {
   return impl_->metrics;
+}
+
+const ServerLimits& Listener::limits() const {
+  return impl_->limits;
+}
+
+void ServerMetrics::Add(const ServerMetrics& other) {
+  using M = ServerMetrics;
+  for (const auto number :
+       {&M::connections_accepted, &M::connections_refused, &M::connections_open, &M::calls_opened, &M::calls_open,
+        &M::http1_requests, &M::protocol_errors, &M::tls_failures, &M::deadlines_exceeded, &M::pings_refused,
+        &M::stuck_closed, &M::output_over_cap, &M::unfinished_bytes, &M::output_bytes}) {
+    this->*number += other.*number;
+  }
+  bytes.received += other.bytes.received;
+  bytes.sent += other.bytes.sent;
+  bytes.unsent += other.bytes.unsent;
+  for (const auto& [path, theirs] : other.methods) {
+    MethodMetrics& method = methods[path];
+    method.started += theirs.started;
+    for (std::size_t code = 0; code < method.ended.size(); ++code) method.ended[code] += theirs.ended[code];
+    method.times.Add(theirs.times);
+  }
 }
 
 }  // namespace quorate::net

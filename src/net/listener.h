@@ -3,7 +3,8 @@
 //
 // Made by server/ wiring with the services that answer. Thread rule: everything on the reactor's thread; the services
 // outlive the listener. Invariants:
-//  1. Connections, streams, headers, messages and output are bounded by ServerLimits.
+//  1. Connections, streams, headers, messages and output are bounded by ServerLimits, over all listeners that share a
+//  port together.
 //  2. After Close no service is called any more.
 #pragma once
 
@@ -22,11 +23,13 @@
 #include "net/grpc_server.h"
 #include "net/h2_transport.h"
 #include "net/reactor.h"
+#include "net/shared_sum.h"
 
 namespace quorate::net {
 
 struct ServerLimits {
   std::size_t max_connections = 16'384;
+  std::size_t connections_kept = 0;       // by a listener that shares its port; never those with TLS
   std::size_t connections_awake = 1'000;  // over it, one that has made no call yet keeps no HTTP/2 session
   // etcd sets none; 4,096 is more than etcdctl, Kubernetes or a lock service keep open on one connection (etcd's own
   // clients share one stream among their watches), and bounds what a connection may hold.
@@ -78,6 +81,7 @@ struct ServerMetrics {
   TransportBytes bytes;
   std::uint64_t held_bytes() const { return output_bytes + bytes.unsent; }
   std::map<std::string, MethodMetrics, std::less<>> methods;  // that exist, by path
+  void Add(const ServerMetrics& other);
   // Of a method that exists; the place stays.
   MethodMetrics& MethodOf(std::string_view path) {
     const auto found = methods.find(path);
@@ -107,6 +111,14 @@ struct ServerContext {
   std::function<void(ServerConnection*)> forget;           // the connection is closed
   std::function<void(const std::string& who, const std::string& why)> complain;      // into the log, not too often
   std::function<void(ServerConnection*, std::shared_ptr<ServerConnection>)> become;  // the first is now the second
+  SharedSum held = {};
+  SharedSum unfinished = {};
+
+  // Of the whole port. The other reactors learn of this one's part by these: ask after each change.
+  bool OverTotalOutput() { return held.With(metrics.held_bytes()) > limits.total_output_bytes; }
+  bool OverTotalUnfinished() {
+    return unfinished.With(metrics.unfinished_bytes) > limits.total_unfinished_message_bytes;
+  }
 };
 
 class Listener {
@@ -121,13 +133,18 @@ class Listener {
   // has no port. UNAVAILABLE names address and reason, and gives all back.
   Result<std::uint16_t> Bind(const std::string& host, std::uint16_t port,
                              std::shared_ptr<env::TlsContext> tls = nullptr);
+  // `other`, of another reactor, takes connections that this one accepts: each goes to who has the fewest, for good.
+  // Before that reactor runs; no reactor of the port runs any more when the first of its listeners is destroyed. Each
+  // is drained and closed by itself.
+  void ShareWith(Listener& other);
   void Accept();  // once, after Bind
   Result<std::uint16_t> Listen(const std::string& host, std::uint16_t port,
                                std::shared_ptr<env::TlsContext> tls = nullptr);  // both
   // Graceful: accepts nothing more, tells clients to go elsewhere, calls `done` when the last connection is closed.
   void Drain(std::function<void()> done);
-  void Close();  // at once; every open call gets its OnDone
-  const ServerMetrics& metrics() const;
+  void Close();                          // at once; every open call gets its OnDone
+  const ServerMetrics& metrics() const;  // of its own connections
+  const ServerLimits& limits() const;
 
  private:
   class Impl;

@@ -122,6 +122,10 @@ void Reactor::Arm(Timer& timer, std::uint64_t due_ns) {
   state_->StartTicking();
 }
 
+void Reactor::HoldReading(bool held) {
+  state_->readiness->HoldReaders(held);
+}
+
 std::span<char> Reactor::read_buffer() {
   return state_->read_buffer;
 }

@@ -61,6 +61,7 @@ class Reactor {
   // From FlushNow only: a write that may leave in one system call with those of others.
   void Send(std::shared_ptr<Flushable> who, Stream& stream, std::string_view bytes);
   void Arm(Timer& timer, std::uint64_t due_ns);
+  void HoldReading(bool held);  // while it is held, no socket is read; writing goes on
   // Scratch memory, valid until the current handler returns.
   std::span<char> read_buffer();
   std::string& write_buffer();

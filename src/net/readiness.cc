@@ -64,6 +64,16 @@ void Readiness::Again(Token token) {
   });
 }
 
+void Readiness::HoldReaders(bool held) {
+  holding_ = held;
+  if (held) return;
+  for (const Token token : std::exchange(held_, {})) {
+    if (Find(token) == nullptr) continue;
+    slots_[static_cast<std::uint32_t>(token)].held = false;
+    Again(token);
+  }
+}
+
 void Readiness::Close() {
   boost::system::error_code ignored;
   epoll_.close(ignored);
@@ -78,7 +88,13 @@ Readiness::Socket* Readiness::Find(Token token) const {
 }
 
 void Readiness::Tell(Token token) {
-  if (Socket* socket = Find(token)) socket->TellReader();
+  if (Socket* socket = Find(token)) {
+    if (!holding_) {
+      socket->TellReader();
+    } else if (!std::exchange(slots_[static_cast<std::uint32_t>(token)].held, true)) {
+      held_.push_back(token);
+    }
+  }
   if (Socket* socket = Find(token)) socket->TellWriter();
 }
 
@@ -110,7 +126,7 @@ void Readiness::TellAll(std::span<const epoll_event> events) {
       socket->BecomeReady((event.events & EPOLLIN) != 0 || hung_up, (event.events & EPOLLOUT) != 0 || hung_up, hung_up);
     }
   }
-  ReadAhead(events);
+  if (!holding_) ReadAhead(events);
   for (const epoll_event& event : events) {
     Tell(event.data.u64);
     if (Socket* socket = Find(event.data.u64)) socket->ForgetAhead();

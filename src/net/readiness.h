@@ -52,6 +52,8 @@ class Readiness : public std::enable_shared_from_this<Readiness> {
   void Remove(Token token, int fd);
   // Tells the socket's waiters with the loop's next turn; once, however often it is asked before.
   void Again(Token token);
+  // While they are held, readers are not told; they are afterwards.
+  void HoldReaders(bool held);
   void Close();  // nobody hears anything any more
 
  private:
@@ -62,6 +64,7 @@ class Readiness : public std::enable_shared_from_this<Readiness> {
     Socket* socket = nullptr;
     std::uint32_t generation = 0;
     bool again = false;
+    bool held = false;  // it is in held_
   };
 
   Socket* Find(Token token) const;
@@ -75,10 +78,12 @@ class Readiness : public std::enable_shared_from_this<Readiness> {
   std::vector<Slot> slots_;
   std::vector<std::uint32_t> free_;
   std::vector<Token> again_;
+  std::vector<Token> held_;
   std::array<epoll_event, kEventsAtOnce> events_;
   SocketBatch sockets_;
   std::array<std::array<char, kAheadBytes>, SocketBatch::kMost> ahead_;
   bool watching_ = false;
+  bool holding_ = false;
 };
 
 }  // namespace quorate::net

@@ -62,6 +62,20 @@ TEST_F(ReadinessTest, OneThatIsRemovedInsideAnothersEventHearsNothing) {
   EXPECT_EQ(told, 1);
 }
 
+TEST_F(ReadinessTest, AReaderThatIsHeldIsToldAfterwards) {
+  FakeSocket socket;
+  int told = 0;
+  socket.on_read = [&told] { ++told; };
+  readiness_->Add(pairs_[0][0], &socket);
+  readiness_->HoldReaders(true);
+  Say(0);
+  while (!socket.to_read) context_.run_one();
+  EXPECT_EQ(told, 0);
+  readiness_->HoldReaders(false);
+  context_.poll();
+  EXPECT_EQ(told, 1);
+}
+
 TEST_F(ReadinessTest, AFormerSocketsTokenIsNotItsSuccessors) {
   FakeSocket former;
   const Readiness::Token old = readiness_->Add(pairs_[0][0], &former);

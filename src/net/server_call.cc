@@ -213,7 +213,7 @@ void ServerCallImpl::WhenRoom(AnswerSize size, std::function<void()> start) {
 
 void ServerCallImpl::Queue() {
   session_.waiting_.push_back(id_);
-  if (session_.over_total_cap()) session_.Starve();
+  session_.AwaitRoom();
   ++session_.context_.metrics.output_over_cap;
 }
 

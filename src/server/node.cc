@@ -39,9 +39,11 @@
 #include "server/ports/admin.h"
 #include "server/ports/front.h"
 #include "server/ports/probe_port.h"
+#include "server/process/cores.h"
 #include "server/process/descriptors.h"
 #include "server/process/first_process.h"
 #include "server/process/service_manager.h"
+#include "server/reactors/reactors.h"
 #include "server/status/leader_report.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "wal/log.h"
@@ -75,7 +77,8 @@ class Node {
   Node(ServeConfig config, NodeParts parts)
       : config_(std::move(config)),
         parts_(std::move(parts)),
-        descriptors_(PlanDescriptors(RaiseDescriptorLimit())),
+        edges_(config_.reactors.value_or(ReactorsFor(UsableCores()))),
+        descriptors_(PlanDescriptors(RaiseDescriptorLimit(), edges_)),
         reactor_(executor_.context(), net::Reactor::SystemCalls::kShared) {}
 
   Status Start() {
@@ -100,6 +103,7 @@ class Node {
     RETURN_IF_ERROR(OpenTransport());
     net::ServerLimits limits = LimitsFor(config_.max_request_bytes);
     limits.max_connections = descriptors_.client_connections;
+    limits.connections_kept = config_.home_connections;
     limits.max_streams_per_connection = config_.max_streams;
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
     if (!tls.ok()) return tls.status();
@@ -131,6 +135,10 @@ class Node {
       });
     });
     LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
+    if (edges_ > 0) {
+      LogInfo("reactors for clients beside the home thread: " + std::to_string(edges_) +
+              "; usable cores: " + std::to_string(UsableCores()));
+    }
     if (descriptors_.client_connections < net::ServerLimits{}.max_connections) {
       LogInfo("at most " + std::to_string(descriptors_.client_connections) +
               " client connections: the limit of open files (ulimit -n) allows no more");
@@ -139,6 +147,7 @@ class Node {
     manager_.Ready();
     manager_.Watch(executor_);
     executor_.Run();
+    reactors_->Stop();
     if (!failure_.ok()) return failure_;
     LogInfo("stopping");
     if (etcd_) etcd_->Close();
@@ -399,8 +408,11 @@ class Node {
     around.knows_level = [this](ReplicaId member) { return LevelOf(member); };
     around.prepare_to_grow = [this] { return ListenToPeers(); };
     around.troubles = [this] { return set_back_->Troubles(); };
-    around.on_applied = [this] { peer_table_->OnApplied(); };
-    around.on_present = [this] { peer_table_->OnApplied(); };
+    around.on_applied = [this] {
+      reactors_->Publish();
+      peer_table_->OnApplied();
+    };
+    around.on_present = around.on_applied;
     around.chores = [this] { DoChores(); };
     around.open_etcd_file = [](std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place) {
       return std::make_unique<etcd_file::EtcdFileDownload>(std::move(source), std::move(place));
@@ -411,6 +423,7 @@ class Node {
   void DoChores() {
     const std::uint64_t now = clock_.MonotonicNs();
     leader_report_->Look(now);
+    reactors_->Look(now);
     leaders_.See(host_->group().status().leadership.leader.value_or(ReplicaId()));
     peer_times_.Look(now, *transport_);
     set_back_->Tick(now);
@@ -435,20 +448,19 @@ class Node {
     frontend_options.auth.jwt = std::move(jwt_keys_);
     metered_.emplace(host_->backend(), clock_, meter_);
     frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
+    reactors_.emplace(*metered_, executor_, etcd_.get());
     recovery_.emplace(RecoveryReport::From(machine()));
     admin_ = std::make_unique<Admin>(
         Sources(),
         StatusSources{config_, host_->backend(), meter_, [this] { return Linked(); }, *recovery_, clock_.MonotonicNs()},
-        etcd_, *frontend_);
-    frontend_->ServeMetrics([this] {
-      MetricsSources sources = Sources();
-      sources.etcd = etcd_.get();
-      return RenderMetrics(sources);
-    });
-    fronts_.etcd.Become(frontend_.get(), *frontend_);
-    fronts_.admin.Become(nullptr, *admin_);
+        *frontend_);
+    frontend_->ServeMetrics([this] { return RenderMetrics(Sources()); });
+    const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
+    fronts_.etcd.Become(frontend_.get(), *frontend_, count);
+    fronts_.admin.Become(nullptr, *admin_, count);
     probes_.emplace(*frontend_);
-    fronts_.probes.Become(nullptr, *probes_);
+    fronts_.probes.Become(nullptr, *probes_, count);
+    reactors_->Start(edges_, fronts_.etcd, frontend_options);
     if (etcd_) etcd_->Accept();
   }
 
@@ -463,7 +475,7 @@ class Node {
             peer_times_,
             *frontend_,
             *recovery_,
-            nullptr};
+            *reactors_};
   }
 
   // Who the others are, and how they are.
@@ -512,6 +524,7 @@ class Node {
   ServiceManager manager_;  // before there are threads
   ServeConfig config_;
   const NodeParts parts_;
+  const std::size_t edges_;
   const DescriptorPlan descriptors_;
   Status failure_;
   bool leaving_ = false;
@@ -552,6 +565,7 @@ class Node {
   std::unique_ptr<net::Listener> etcd_;
   std::unique_ptr<net::Listener> admin_listener_;
   std::unique_ptr<net::Listener> probe_listener_;
+  std::optional<Reactors> reactors_;  // last: its threads end before anything else does
 };
 
 }  // namespace

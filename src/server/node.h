@@ -1,7 +1,7 @@
 // Node: one member, wired. The only place that names the concrete parts; see docs/ARCHITECTURE.md for the picture.
 //
-// Called by cli/. Thread rule: RunNode owns the calling thread, which becomes the reactor; the log has a thread of its
-// own.
+// Called by cli/. Thread rule: RunNode owns the calling thread, which becomes the home reactor; the log and the edges
+// have threads of their own.
 #pragma once
 
 #include <functional>

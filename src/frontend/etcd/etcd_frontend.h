@@ -1,7 +1,7 @@
 // EtcdFrontend: etcd's v3 API over a coord::Backend. Bytes of the client port <-> requests, nothing else.
 //
 // Made by server/ and given to net's server for one reactor; tests drive it with a fake ServerCall. Thread rule: that
-// reactor's thread, which also owns the group.
+// reactor's thread.
 //
 // Lifetime: backend, executor and random outlive the frontend, and every call's OnDone comes before its end. Answers of
 // the backend that come later go nowhere.

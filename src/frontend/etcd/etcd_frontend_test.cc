@@ -115,7 +115,7 @@ TEST_F(EtcdFrontendTest, ACallThatRequiresALeaderIsRefusedWithoutOne) {
   FakeCall requires_leader;
   requires_leader.headers["hasleader"] = "true";
   EXPECT_TRUE(CallOn<RangeResponse>(&requires_leader, "KV/Range", request.SerializeAsString()).ok());
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   FakeCall again;
   again.headers["hasleader"] = "true";
   ExpectError(CallOn<RangeResponse>(&again, "KV/Range", request.SerializeAsString()).status(), StatusCode::kUnavailable,
@@ -129,7 +129,7 @@ TEST_F(EtcdFrontendTest, ACallThatRequiresALeaderIsRefusedWithoutOne) {
 }
 
 TEST_F(EtcdFrontendTest, AStreamIsRefusedBeforeItsClientHasSaidAnything) {
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   FakeCall call;
   call.headers["hasleader"] = "true";
   const std::unique_ptr<net::CallHandler> handler = frontend_.Open("/etcdserverpb.Watch/Watch", call);
@@ -141,7 +141,7 @@ TEST_F(EtcdFrontendTest, AStreamIsRefusedBeforeItsClientHasSaidAnything) {
 }
 
 TEST_F(EtcdFrontendTest, ALearnerAnswersStatusAndSerializableRangesOnly) {
-  backend_.view().self_is_learner = true;
+  backend_.view()->self_is_learner = true;
   const std::string text = "etcdserver: rpc not supported for learner";
   RangeRequest request;
   request.set_key("a");

@@ -1,8 +1,9 @@
 // What the etcd frontend is made of and with: its options, and the references that every service of it needs.
 //
-// Made by server/ (through EtcdFrontend) and by tests. Thread rule: the reactor's thread that owns the group.
+// Made by server/ (through EtcdFrontend) and by tests. Thread rule: the frontend's reactor.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <ctime>
@@ -11,6 +12,7 @@
 #include <string>
 
 #include "coord/backend.h"
+#include "edge/shortcuts.h"
 #include "env/executor.h"
 #include "env/random.h"
 #include "frontend/etcd/auth/passwords.h"
@@ -41,6 +43,9 @@ struct Options {
   std::size_t watches_per_stream = 1 << 16;
   std::size_t keep_alives_per_stream = 1 << 16;  // not yet answered
   AuthOptions auth = {};
+  edge::Shortcuts* shortcuts = nullptr;  // of a backend whose group is in another thread
+  // That are being read, by all frontends that have a copy of these options.
+  std::shared_ptr<std::atomic<std::size_t>> long_ranges = std::make_shared<std::atomic<std::size_t>>(0);
 };
 
 struct Wiring {

@@ -371,7 +371,20 @@ Status SetFeatureLevel(const ServeFlags& flags, ServeConfig* config) {
   return Status::Ok();
 }
 
+Status SetReactors(const ServeFlags& flags, ServeConfig* config) {
+  constexpr int kReactorsMax = 64;
+  const Result<int> kept = ParseNumber("home-connections", flags.home_connections, 0, INT32_MAX);
+  if (!kept.ok()) return kept.status();
+  config->home_connections = static_cast<std::size_t>(*kept);
+  if (flags.reactors.empty()) return Status::Ok();
+  const Result<int> reactors = ParseNumber("reactors", flags.reactors, 0, kReactorsMax);
+  if (!reactors.ok()) return reactors.status();
+  config->reactors = static_cast<std::size_t>(*reactors);
+  return Status::Ok();
+}
+
 Status SetRequestLimits(const ServeFlags& flags, ServeConfig* config) {
+  RETURN_IF_ERROR(SetReactors(flags, config));
   const Result<std::uint64_t> bytes =
       SizeOf("max-request-bytes", flags.max_request_bytes, kRequestBytesMin, kRequestBytesMax);
   if (!bytes.ok()) return bytes.status();

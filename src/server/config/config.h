@@ -67,6 +67,8 @@ struct ServeFlags {  // as typed; empty = not given
   std::string max_request_bytes = "1572864";
   std::string max_txn_ops = "128";
   std::string max_concurrent_streams = "4096";
+  std::string reactors;
+  std::string home_connections = "1";
   std::string watch_progress_interval = "10m";
   std::string cert_file;
   std::string key_file;
@@ -158,7 +160,9 @@ struct ServeConfig {
   std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // the cluster is not raised above it
   std::size_t max_request_bytes = 0;
   std::size_t max_txn_operations = 0;
-  std::uint32_t max_streams = 0;  // that a client may have open on one connection
+  std::uint32_t max_streams = 0;        // that a client may have open on one connection
+  std::optional<std::size_t> reactors;  // beside home; nothing: as suits the machine
+  std::size_t home_connections = 1;
   std::uint64_t watch_progress_interval_ns = 0;
   std::uint64_t snapshot_rate_bytes = 0;  // a second, of snapshots sent to other members; 0 = no limit
   std::uint64_t log_retention_ns = 0;     // how long released segments of the log are kept; 0 = not at all

@@ -134,6 +134,12 @@ const std::vector<FlagSpec>& LimitFlags() {
        "the most operations that one transaction may have", kCommon},
       {"max-concurrent-streams", &Flags::max_concurrent_streams, Kind::kNumber, Group::kLimits, "NUMBER", "4096",
        "calls", "the most calls that a client may have open on one connection"},
+      {"reactors", &Flags::reactors, Kind::kNumber, Group::kLimits, "NUMBER", "", "threads",
+       "threads for clients' connections beside the home thread, 0 to 64; without it none on two cores, else one less "
+       "than the cores, at most 6"},
+      {"home-connections", &Flags::home_connections, Kind::kNumber, Group::kLimits, "NUMBER", "1", "connections",
+       "how many connections without TLS the home thread serves itself when there are --reactors: they are answered "
+       "sooner"},
       {"snapshot-rate", &Flags::snapshot_rate, Kind::kSize, Group::kLimits, "SIZE", "0", "bytes a second",
        "what snapshots sent to other members may take, like 50MiB; 0 = no limit"},
   };

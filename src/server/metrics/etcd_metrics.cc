@@ -138,8 +138,7 @@ void AddDiskAndNetwork(const MetricsSources& sources, Exposition* out) {
   const env::TcpTransportCounters peers = sources.transport.counters();
   numbers.Counter("etcd_network_peer_sent_bytes_total", "Bytes to other members.", peers.bytes_sent);
   numbers.Counter("etcd_network_peer_received_bytes_total", "Bytes from other members.", peers.bytes_received);
-  if (sources.etcd == nullptr) return;
-  const net::TransportBytes& clients = sources.etcd->metrics().bytes;
+  const net::TransportBytes clients = sources.reactors.Total().bytes;
   numbers.Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes to clients.", clients.sent);
   numbers.Counter("etcd_network_client_grpc_received_bytes_total", "Bytes from clients.", clients.received);
 }
@@ -217,7 +216,7 @@ void AddEtcdMetrics(const MetricsSources& sources, Exposition* out) {
   AddKeyspace(sources, out);
   AddDiskAndNetwork(sources, out);
   AddPeers(sources, out);
-  if (sources.etcd != nullptr) AddCalls(sources.etcd->metrics(), out);
+  AddCalls(sources.reactors.Total(), out);
   AddProcess(out);
 }
 

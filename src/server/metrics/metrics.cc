@@ -126,6 +126,20 @@ void AddListener(const net::ServerMetrics& metrics, Exposition* out) {
                static_cast<double>(metrics.tls_failures));
 }
 
+void AddReactors(const std::vector<Reactors::Thread>& threads, Exposition* out) {
+  const auto each = [&](const char* name, const char* help, const char* type, auto value) {
+    out->Head(name, help, type);
+    for (const Reactors::Thread& thread : threads) out->Sample(name, "reactor=\"" + thread.name + "\"", value(thread));
+  };
+  out->Gauge("quorate_reactors", "threads for clients beside home", static_cast<double>(threads.size() - 1));
+  each("quorate_reactor_busy_ratio", "the share of the last second that the thread ran", "gauge",
+       [](const auto& thread) { return thread.busy; });
+  each("quorate_reactor_busy_seconds_total", "CPU time of the thread", "counter",
+       [](const auto& thread) { return static_cast<double>(thread.busy_ns) / 1e9; });
+  each("quorate_reactor_connections", "client connections that the thread serves", "gauge",
+       [](const auto& thread) { return static_cast<double>(thread.counted.connections_open); });
+}
+
 void AddProcess(Exposition* out) {
   rusage usage{};
   ::getrusage(RUSAGE_SELF, &usage);
@@ -153,7 +167,8 @@ std::string RenderMetrics(const MetricsSources& sources) {
   AddLog(sources.log.stats(), &exposition);
   AddMachine(sources.machine, &exposition);
   AddKeyspace(sources.machine.stats(), &exposition);
-  if (sources.etcd != nullptr) AddListener(sources.etcd->metrics(), &exposition);
+  AddListener(sources.reactors.Total(), &exposition);
+  AddReactors(sources.reactors.threads(), &exposition);
   AddProcess(&exposition);
   sources.recovery.AddMetrics(&exposition);
   AddEtcdMetrics(sources, &exposition);

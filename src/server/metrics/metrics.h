@@ -12,10 +12,10 @@
 #include "coord/machine.h"
 #include "env/posix/tcp_transport.h"
 #include "frontend/etcd/etcd_frontend.h"
-#include "net/listener.h"
 #include "replica/group.h"
 #include "server/databases/recovery_report.h"
 #include "server/metrics/peer_times.h"
+#include "server/reactors/reactors.h"
 #include "wal/log.h"
 
 namespace quorate::server {
@@ -31,7 +31,7 @@ struct MetricsSources {
   const PeerTimes& peer_times;
   const frontend::etcd::EtcdFrontend& frontend;
   RecoveryReport& recovery;
-  const net::Listener* etcd = nullptr;  // null: no such port
+  const Reactors& reactors;
 };
 
 std::string RenderMetrics(const MetricsSources& sources);

@@ -7,9 +7,8 @@
 
 namespace quorate::server {
 
-Admin::Admin(MetricsSources sources, StatusSources status, const std::unique_ptr<net::Listener>& etcd,
-             net::HttpService& client_port)
-    : sources_(sources), status_(std::move(status)), etcd_(etcd), client_port_(client_port) {}
+Admin::Admin(MetricsSources sources, StatusSources status, net::HttpService& client_port)
+    : sources_(sources), status_(std::move(status)), client_port_(client_port) {}
 
 bool Admin::IsOwn(std::string_view target) {
   return target == "/" || target == "/metrics" || target == "/status.json";
@@ -22,12 +21,11 @@ void Admin::Handle(const net::HttpRequest& request, std::function<void(net::Http
     response.status = 405;
     response.body = "use GET\n";
   } else if (request.target == "/metrics") {
-    sources_.etcd = etcd_.get();
     response.content_type = "text/plain; version=0.0.4; charset=utf-8";
     response.body = RenderMetrics(sources_);
   } else if (request.target == "/status.json") {
     response.content_type = "application/json";
-    response.body = StatusJson(status_, etcd_.get(), net::Reactor::NowNs());
+    response.body = StatusJson(status_, sources_.reactors, net::Reactor::NowNs());
   } else {
     response.content_type = "text/html; charset=utf-8";
     response.body = kStatusPage;

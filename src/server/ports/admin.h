@@ -16,9 +16,7 @@ namespace quorate::server {
 
 class Admin final : public net::HttpService {
  public:
-  // `etcd` is looked at when a request comes: the listener is made later.
-  Admin(MetricsSources sources, StatusSources status, const std::unique_ptr<net::Listener>& etcd,
-        net::HttpService& client_port);
+  Admin(MetricsSources sources, StatusSources status, net::HttpService& client_port);
 
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
@@ -28,7 +26,6 @@ class Admin final : public net::HttpService {
 
   MetricsSources sources_;
   const StatusSources status_;
-  const std::unique_ptr<net::Listener>& etcd_;
   net::HttpService& client_port_;
 };
 

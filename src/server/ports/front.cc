@@ -4,7 +4,8 @@
 
 namespace quorate::server {
 
-void Front::Become(net::GrpcService* grpc, net::HttpService& http) {
+void Front::Become(net::GrpcService* grpc, net::HttpService& http, Count count) {
+  count_ = std::move(count);
   grpc_ = grpc;
   http_ = &http;
 }
@@ -17,7 +18,16 @@ bool Front::HasService(std::string_view service) const {
   return grpc_ != nullptr && grpc_->HasService(service);
 }
 
+std::optional<bool> Front::MayHaveRun(const Status& failed) const {
+  return grpc_ == nullptr ? std::nullopt : grpc_->MayHaveRun(failed);
+}
+
 void Front::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+  if (count_ && (request.target.starts_with("/metrics") || request.target == "/status.json")) {
+    return count_([this, asked = net::HttpRequest{request.method, request.target, {}}, done = std::move(done)] {
+      http_->Handle(asked, done);
+    });
+  }
   if (http_ != nullptr) return http_->Handle(request, std::move(done));
   net::HttpResponse response;
   response.status = 503;

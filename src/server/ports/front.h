@@ -17,12 +17,16 @@ namespace quorate::server {
 
 class Front final : public net::GrpcService, public net::HttpService {
  public:
+  // Brings the numbers of all reactors up to date, for the pages that show them, and says when it has.
+  using Count = std::function<void(std::function<void()>)>;
+
   // How far it is: "opening the keyspace: 35 %". Nothing in it needs escaping.
   void Say(std::string what) { what_ = std::move(what); }
-  void Become(net::GrpcService* grpc, net::HttpService& http);
+  void Become(net::GrpcService* grpc, net::HttpService& http, Count count = nullptr);
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
   bool HasService(std::string_view service) const override;
+  std::optional<bool> MayHaveRun(const Status& failed) const override;
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
   std::optional<net::HttpHeaders> AcceptWebSocket(const net::HttpRequest& request) override;
@@ -31,6 +35,7 @@ class Front final : public net::GrpcService, public net::HttpService {
   std::string what_ = "starting";
   net::GrpcService* grpc_ = nullptr;
   net::HttpService* http_ = nullptr;
+  Count count_;
 };
 
 }  // namespace quorate::server

@@ -12,16 +12,17 @@ namespace {
 
 // Segments, snapshots, links, handshakes under way (TcpTransportOptions::handshakes_max), RocksDB's own files.
 constexpr std::uint64_t kOwn = 192;
+constexpr std::uint64_t kOfAnEdge = 6;  // two epoll sets, two rings, a timer, a wake-up
 constexpr std::uint64_t kAdmin = 32;
 constexpr std::uint64_t kClientsMin = 16;
 constexpr int kKeyspaceFilesMin = 32;
 
 }  // namespace
 
-DescriptorPlan PlanDescriptors(std::uint64_t limit) {
+DescriptorPlan PlanDescriptors(std::uint64_t limit, std::size_t edges) {
   const std::uint64_t keyspace =
       std::clamp<std::uint64_t>(limit / 4, kKeyspaceFilesMin, store::RocksOptions{}.open_files_max);
-  const std::uint64_t taken = kOwn + kAdmin + keyspace;
+  const std::uint64_t taken = kOwn + kAdmin + keyspace + edges * kOfAnEdge;
   const std::uint64_t left = limit > taken + kClientsMin ? limit - taken : kClientsMin;
   return {std::min<std::uint64_t>(left, net::ServerLimits{}.max_connections), kAdmin, static_cast<int>(keyspace)};
 }

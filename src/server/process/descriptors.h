@@ -17,7 +17,7 @@ struct DescriptorPlan {
 };
 
 // REQUIRES limit > 0.
-DescriptorPlan PlanDescriptors(std::uint64_t limit);
+DescriptorPlan PlanDescriptors(std::uint64_t limit, std::size_t edges = 0);
 
 // Raises the soft limit to the hard one; the limit that is then in force.
 std::uint64_t RaiseDescriptorLimit();

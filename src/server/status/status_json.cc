@@ -75,7 +75,7 @@ json::object Seconds(Meter& meter, std::uint64_t now_ns) {
 
 }  // namespace
 
-std::string StatusJson(const StatusSources& sources, const net::Listener* etcd, std::uint64_t now_ns) {
+std::string StatusJson(const StatusSources& sources, const Reactors& reactors, std::uint64_t now_ns) {
   const coord::ClusterView view = sources.backend.cluster();
   coord::Machine& machine = sources.backend.machine();
   const json::object status{
@@ -95,7 +95,7 @@ std::string StatusJson(const StatusSources& sources, const net::Listener* etcd, 
       {"size_in_use_bytes", machine.size_in_use_bytes()},
       {"watches", machine.watches().size()},
       {"leases", machine.Leases().size()},
-      {"connections", etcd == nullptr ? 0 : etcd->metrics().connections_open},
+      {"connections", reactors.Total().connections_open},
       {"resident_bytes", ResidentBytes()},
       {"uptime_seconds", (now_ns - sources.began_ns) / 1'000'000'000},
       {"members", Members(sources)},

@@ -9,10 +9,10 @@
 #include <string>
 
 #include "host/group_backend.h"
-#include "net/listener.h"
 #include "server/config/config.h"
 #include "server/databases/recovery_report.h"
 #include "server/metrics/meter.h"
+#include "server/reactors/reactors.h"
 
 namespace quorate::server {
 
@@ -25,7 +25,6 @@ struct StatusSources {
   std::uint64_t began_ns = 0;  // monotonic, of the process
 };
 
-// `etcd`: null when there is no such port.
-std::string StatusJson(const StatusSources& sources, const net::Listener* etcd, std::uint64_t now_ns);
+std::string StatusJson(const StatusSources& sources, const Reactors& reactors, std::uint64_t now_ns);
 
 }  // namespace quorate::server

@@ -94,7 +94,7 @@ TEST_F(ClusterServiceTest, ReplacingIsQuoratesOwnMethod) {
 }
 
 TEST_F(ClusterServiceTest, ALearnerRefuses) {
-  backend_.view().self_is_learner = true;
+  backend_.view()->self_is_learner = true;
   ExpectError(Add("http://p2:1").status(), StatusCode::kFailedPrecondition,
               "etcdserver: rpc not supported for learner");
 }

@@ -51,7 +51,7 @@ TEST_F(MaintenanceServiceTest, OldRevisionsAreInUseUntilTheyAreCompacted) {
 }
 
 TEST_F(MaintenanceServiceTest, StatusWithoutALeaderSaysSo) {
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   const StatusResponse answer = GetStatus();
   EXPECT_EQ(answer.leader(), 0u);
   ASSERT_EQ(answer.errors_size(), 1);

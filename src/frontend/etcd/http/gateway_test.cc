@@ -281,7 +281,7 @@ TEST_F(GatewayTest, ADeadlineEndsTheCall) {
 }
 
 TEST_F(GatewayTest, WhatNeedsALeaderIsRefusedWithoutOne) {
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   ExpectError(Ask("/v3/watch", R"({"create_request":{"key":"Zm9v"}})", {{"grpc-metadata-hasleader", "true"}}), 503,
               "etcdserver: no leader", 14);
 }

@@ -39,14 +39,14 @@ TEST_F(HttpEndpointsTest, HealthWithoutALeaderOrAnAnswerIs503WithTheReason) {
   net::HttpResponse answer = Get("/health");
   EXPECT_EQ(answer.status, 503);
   EXPECT_EQ(answer.body, "{\"health\":\"false\",\"reason\":\"RANGE ERROR:etcdserver: request timed out\"}\n");
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   answer = Get("/health?serializable=false");
   EXPECT_EQ(answer.status, 503);
   EXPECT_EQ(answer.body, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n");
 }
 
 TEST_F(HttpEndpointsTest, SerializableHealthIsThisMembersAlone) {
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   EXPECT_EQ(Get("/health?serializable=true").status, 200);
   EXPECT_EQ(Get("/health?exclude=NOSPACE&serializable=true").status, 200);
   EXPECT_EQ(backend_.barriers, 0);
@@ -90,7 +90,7 @@ TEST_F(HttpEndpointsTest, NothingOfTheAskedPathIsMarkupOfTheAnswer) {
 }
 
 TEST_F(HttpEndpointsTest, LivezAsksThisMemberAlone) {
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   backend_.refuse_with = Status::Unavailable("etcdserver: leader changed");
   EXPECT_EQ(Get("/livez").status, 200);
   EXPECT_EQ(Get("/livez").body, "ok\n");
@@ -115,7 +115,7 @@ TEST_F(HttpEndpointsTest, ReadyzAsksTheClusterAndSaysWhatFailed) {
   EXPECT_EQ(Get("/readyz/linearizable_read").status, 503);
   EXPECT_EQ(Get("/readyz/data_corruption").body, "ok\n");
   EXPECT_EQ(Get("/readyz?exclude=linearizable_read&exclude=nothing").status, 200);
-  backend_.view().self_is_learner = true;
+  backend_.view()->self_is_learner = true;
   EXPECT_EQ(Get("/readyz/non_learner").status, 503);
   EXPECT_EQ(Get("/readyz/").status, 404);
   EXPECT_EQ(Get("/readyz/data_corruption", "PUT").status, 405);
@@ -158,7 +158,7 @@ TEST_F(HttpEndpointsTest, AlarmsAreThoseBehindTheReadBarrier) {
 
 TEST_F(HttpEndpointsTest, WhatHealthAnswersIsCounted) {
   Get("/health");
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   Get("/health");
   Get("/health?serializable=true");
   Get("/livez");

@@ -19,42 +19,99 @@ using net::AnswerSize;
 
 void ToWire(const coord::CompactResponse&, etcdserverpb::CompactionResponse*) {}
 
+void SendTxn(const coord::Backend& backend, const coord::TxnResponse& response, Revision revision, const Reply& reply) {
+  Arena arena;
+  auto* answer = Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
+  etcd::ToWire(response, revision, answer);
+  FillHeader(backend, revision, answer->mutable_header());
+  reply.Send(*answer);
+}
+
+coord::SizeQuery SizeOf(coord::RangeQuery&& query) {
+  return {std::move(query)};
+}
+coord::SizeQuery SizeOf(coord::TxnQuery&& query) {
+  return {std::make_shared<coord::CommandBody>(std::move(query.txn))};
+}
+
+// Runs `start` when the client has taken enough of former answers; from then on `bytes` count as its own.
+template <class Start>
+void WithRoomFor(std::uint64_t bytes, const Reply& reply, Start start) {
+  if (bytes == 0) return start();
+  const AnswerSize size = bytes > net::kLargeAnswerBytes ? AnswerSize::kLarge : AnswerSize::kSmall;
+  reply.WhenRoom(size, [reply, bytes, start = std::move(start)]() mutable {
+    reply.Reserve(bytes);
+    start();
+  });
+}
+
+template <class Answer>
+void ProposeWithRoom(coord::Backend& backend, coord::CommandBody&& body, std::uint64_t bytes, const Reply& reply,
+                     const Answer& answer) {
+  WithRoomFor(bytes, reply, [&backend, body = std::move(body), reply, answer]() mutable {
+    ProposeThen(backend, std::move(body), reply, answer);
+  });
+}
+
 }  // namespace
 
 template <class Wire, class Response>
 void KvService::ProposeAndAnswer(std::size_t message_size, coord::CommandBody body, const Reply& reply) {
   if (message_size > wiring_.options.max_request_bytes) return reply.Fail(RequestTooLarge());
-  WhenAnswerFits(std::move(body), reply, [this, reply](coord::CommandBody&& fitting) {
-    ProposeThen(wiring_.backend, std::move(fitting), reply, [this, reply](const coord::CommandOutcome& outcome) {
-      Wire wire;
-      ToWire(std::get<Response>(outcome.body), &wire);
-      FillHeader(wiring_.backend, outcome.revision, wire.mutable_header());
-      reply.Send(wire);
-    });
+  ProposeWhenAnswerFits(std::move(body), reply, [this, reply](const coord::CommandOutcome& outcome) {
+    Wire wire;
+    ToWire(std::get<Response>(outcome.body), &wire);
+    FillHeader(wiring_.backend, outcome.revision, wire.mutable_header());
+    reply.Send(wire);
   });
 }
 
 // A command whose answer holds what it read is proposed when the client has taken enough of former answers.
-template <class Propose>
-void KvService::WhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Propose propose) {
-  if (!coord::ReadsValues(body)) return propose(std::move(body));
+template <class Answer>
+void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Answer answer) {
+  if (!coord::ReadsValues(body)) return ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
+  if (edge::Shortcuts* shortcuts = wiring_.options.shortcuts) {
+    return shortcuts->ProposeIfSmall(reply.context(), std::move(body), [this, reply, answer](auto told) {
+      if (!reply.live()) return;
+      if (auto* large = std::get_if<edge::NotSmall<coord::CommandBody>>(&told)) {
+        return ProposeWithRoom(wiring_.backend, std::move(large->request), large->bytes, reply, answer);
+      }
+      const auto& outcome = std::get<Result<coord::CommandOutcome>>(told);
+      if (!outcome.ok()) return reply.Fail(outcome.status());
+      outcome->status.ok() ? answer(*outcome) : reply.Fail(outcome->status);
+    });
+  }
   auto kept = std::make_shared<coord::CommandBody>(std::move(body));
   ReadThen<std::uint64_t>(wiring_.backend, coord::SizeQuery{kept}, reply,
-                          [reply, kept, propose = std::move(propose)](std::uint64_t bytes, Revision) {
-                            if (bytes == 0) return propose(std::move(*kept));
-                            const AnswerSize size =
-                                bytes > net::kLargeAnswerBytes ? AnswerSize::kLarge : AnswerSize::kSmall;
-                            reply.WhenRoom(size, [reply, bytes, kept, propose] {
-                              reply.Reserve(bytes);
-                              propose(std::move(*kept));
-                            });
+                          [this, reply, kept, answer = std::move(answer)](std::uint64_t bytes, Revision) {
+                            ProposeWithRoom(wiring_.backend, std::move(*kept), bytes, reply, answer);
                           });
 }
 
-// What is being read from the disk is counted for the client before it is there.
-void KvService::ReserveFor(coord::SizeQuery size, const Reply& reply) {
-  ReadThen<std::uint64_t>(wiring_.backend, std::move(size), reply,
-                          [reply](std::uint64_t bytes, Revision) { reply.Reserve(bytes); });
+// `answer` is called with the reply and what was read, unless that failed or the client has gone.
+template <class Query, class Answer>
+void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize size, const Reply& reply, Answer answer) {
+  auto done = [reply, answer = std::move(answer)](const Result<coord::Answer>& read) {
+    if (reply.live()) read.ok() ? answer(reply, *read) : reply.Fail(read.status());
+  };
+  if (edge::Shortcuts* shortcuts = wiring_.options.shortcuts) {
+    return shortcuts->ReadIfSmall(
+        reply.context(), serializable, std::move(query), [this, reply, done = std::move(done)](auto told) {
+          auto* large = std::get_if<edge::NotSmall<coord::Query>>(&told);
+          if (large == nullptr) return done(std::get<Result<coord::Answer>>(told));
+          WithRoomFor(large->bytes, reply, [this, reply, done, again = std::move(large->request)] {
+            wiring_.backend.Read(reply.context(), again, done);
+          });
+        });
+  }
+  WhenReadable(wiring_.backend, serializable, size, reply,
+               [this, reply, query = std::move(query), done = std::move(done)]() mutable {
+                 wiring_.backend.Read(reply.context(), query, std::move(done));
+                 if (!reply.live()) return;
+                 // What is being read from the disk is counted for the client before it is there.
+                 ReadThen<std::uint64_t>(wiring_.backend, SizeOf(std::move(query)), reply,
+                                         [reply](std::uint64_t bytes, Revision) { reply.Reserve(bytes); });
+               });
 }
 
 void KvService::Range(std::string_view message, const Reply& reply) {
@@ -64,29 +121,25 @@ void KvService::Range(std::string_view message, const Reply& reply) {
   if (!serializable && wiring_.backend.cluster().self_is_learner) return reply.Fail(NotSupportedForLearner());
   coord::RangeRequest request = FromWire(&wire);
   if (const Status checked = coord::CheckRange(request); !checked.ok()) return reply.Fail(checked);
-  const bool large = !request.end.empty() && !request.count_only;
-  const AnswerSize size = large ? AnswerSize::kLarge : AnswerSize::kSmall;
-  WhenReadable(wiring_.backend, serializable, size, reply,
-               [this, reply, request = std::move(request)]() mutable { ReadRange(std::move(request), reply); });
+  ReadRange(std::move(request), serializable, reply);
 }
 
-void KvService::ReadRange(coord::RangeRequest&& request, const Reply& reply) {
+void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, const Reply& reply) {
+  const AnswerSize size = !request.end.empty() && !request.count_only ? AnswerSize::kLarge : AnswerSize::kSmall;
   coord::RangeQuery query{std::move(request), {}, /*whole_or_nothing=*/true};
   std::shared_ptr<const coord::RangeRequest> in_parts;  // if it is a long one
   if (!query.range.end.empty() && RangeReader::Takes(query.range)) {
     query.part = RangeReader::kPart;
     in_parts = std::make_shared<const coord::RangeRequest>(query.range);
   }
-  wiring_.backend.Read(reply.context(), query, [this, reply, in_parts](Result<coord::Answer> read) {
-    if (!reply.live()) return;
-    if (!read.ok()) return reply.Fail(read.status());
-    const auto& answer = std::get<coord::RangeAnswer>(read->body);
-    if (!answer.rest.empty()) return long_ranges_.Answer(reply, *in_parts);
+  auto send = [this, in_parts, size](const Reply& to, const coord::Answer& read) {
+    const auto& answer = std::get<coord::RangeAnswer>(read.body);
+    if (!answer.rest.empty()) return to.WhenRoom(size, [this, to, in_parts] { long_ranges_.Answer(to, *in_parts); });
     etcdserverpb::ResponseHeader header;
-    FillHeader(wiring_.backend, read->revision, &header);
-    reply.SendEncoded(EncodeRangeResponse(header, answer.range));
-  });
-  if (reply.live()) ReserveFor({std::move(query)}, reply);
+    FillHeader(wiring_.backend, read.revision, &header);
+    to.SendEncoded(EncodeRangeResponse(header, answer.range));
+  };
+  ReadWhenAnswerFits(std::move(query), serializable, size, reply, std::move(send));
 }
 
 void KvService::Put(std::string_view message, const Reply& reply) {
@@ -114,32 +167,18 @@ void KvService::Txn(std::string_view message, const Reply& reply) {
   coord::TxnRequest request = FromWire(wire);
   const Status checked = coord::CheckTxn(request, wiring_.options.max_txn_operations);
   if (!checked.ok()) return reply.Fail(checked);
-  if (coord::IsReadOnly(request)) return ReadTxn(request, serializable, reply);
+  if (coord::IsReadOnly(request)) return ReadTxn(std::move(request), serializable, reply);
   if (message.size() > wiring_.options.max_request_bytes) return reply.Fail(RequestTooLarge());
-  coord::CommandBody body = std::move(request);
-  WhenAnswerFits(std::move(body), reply, [this, reply](coord::CommandBody&& fitting) {
-    ProposeThen(wiring_.backend, std::move(fitting), reply, [this, reply](const coord::CommandOutcome& outcome) {
-      Arena answers;
-      auto* answer = Arena::CreateMessage<etcdserverpb::TxnResponse>(&answers);
-      ToWire(std::get<coord::TxnResponse>(outcome.body), outcome.revision, answer);
-      FillHeader(wiring_.backend, outcome.revision, answer->mutable_header());
-      reply.Send(*answer);
-    });
+  ProposeWhenAnswerFits(std::move(request), reply, [this, reply](const coord::CommandOutcome& outcome) {
+    SendTxn(wiring_.backend, std::get<coord::TxnResponse>(outcome.body), outcome.revision, reply);
   });
 }
 
-void KvService::ReadTxn(const coord::TxnRequest& request, bool serializable, const Reply& reply) {
-  WhenReadable(wiring_.backend, serializable, AnswerSize::kLarge, reply, [this, reply, request] {
-    ReadThen<coord::TxnResponse>(wiring_.backend, coord::TxnQuery{request}, reply,
-                                 [this, reply](const coord::TxnResponse& response, Revision revision) {
-                                   Arena arena;
-                                   auto* answer = Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
-                                   ToWire(response, revision, answer);
-                                   FillHeader(wiring_.backend, revision, answer->mutable_header());
-                                   reply.Send(*answer);
-                                 });
-    if (reply.live()) ReserveFor({std::make_shared<coord::CommandBody>(request)}, reply);
-  });
+void KvService::ReadTxn(coord::TxnRequest&& request, bool serializable, const Reply& reply) {
+  ReadWhenAnswerFits(coord::TxnQuery{std::move(request)}, serializable, AnswerSize::kLarge, reply,
+                     [this](const Reply& to, const coord::Answer& read) {
+                       SendTxn(wiring_.backend, std::get<coord::TxnResponse>(read.body), read.revision, to);
+                     });
 }
 
 void KvService::Compact(std::string_view message, const Reply& reply) {

@@ -29,11 +29,12 @@ class KvService {
   // Proposes unless the request is too large; the answer is Wire with header and what the response to `body` holds.
   template <class Wire, class Response>
   void ProposeAndAnswer(std::size_t message_size, coord::CommandBody body, const Reply& reply);
-  template <class Propose>
-  void WhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Propose propose);
-  void ReadRange(coord::RangeRequest&& request, const Reply& reply);
-  void ReserveFor(coord::SizeQuery size, const Reply& reply);
-  void ReadTxn(const coord::TxnRequest& request, bool serializable, const Reply& reply);
+  template <class Answer>
+  void ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Answer answer);
+  template <class Query, class Answer>
+  void ReadWhenAnswerFits(Query query, bool serializable, net::AnswerSize size, const Reply& reply, Answer answer);
+  void ReadRange(coord::RangeRequest&& request, bool serializable, const Reply& reply);
+  void ReadTxn(coord::TxnRequest&& request, bool serializable, const Reply& reply);
 
   const Wiring& wiring_;
   LongRanges long_ranges_;

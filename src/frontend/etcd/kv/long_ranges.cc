@@ -25,7 +25,10 @@ void LongRanges::Answer(const Reply& reply, const coord::RangeRequest& request) 
 }
 
 void LongRanges::Begin(const TaskPtr& task) {
-  if (begun_ == kAtOnce) return waiting_.push_back(task);
+  if (++*wiring_.options.long_ranges > kAtOnce && begun_ > 0) {
+    --*wiring_.options.long_ranges;
+    return waiting_.push_back(task);
+  }
   ++begun_;
   task->reader.emplace(wiring_.backend, task->request);
   ReadPart(task);
@@ -74,6 +77,7 @@ void LongRanges::OnPart(const TaskPtr& task, const Result<RangeReader::Part>& pa
 // Those who wait ask for room again, for what was just answered may have taken it; Begin sends most of them back.
 void LongRanges::End() {
   --begun_;
+  --*wiring_.options.long_ranges;
   if (waiting_.empty()) return;
   steps_.Add([this] {
     for (const TaskPtr& task : std::exchange(waiting_, {})) {

@@ -2,8 +2,8 @@
 // part, so that everybody else waits for a part at most.
 //
 // Owned by KvService. Thread rule: the reactor's thread.
-// Invariants: at most kAtOnce answers are being made, each in one's own memory; the others hold nothing until it is
-// their turn. A client that goes away ends its reading with the part in hand.
+// Invariants: at most kAtOnce answers are being made by all reactors together, but each may always make one; the
+// others hold nothing until it is their turn. A client that goes away ends its reading with the part in hand.
 #pragma once
 
 #include <cstddef>

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -25,7 +26,18 @@ namespace quorate::frontend::etcd {
 
 class ManualExecutor final : public env::Executor {
  public:
-  void Post(std::function<void()> task) override { ready_.push_back(std::move(task)); }
+  // Another executor, in another thread (home_thread_testing.h).
+  class Companion {
+   public:
+    virtual ~Companion() = default;
+    // Moves its time and does all that it has to, while `task`, if any, runs here. False: it had nothing to do.
+    virtual bool RunBeside(std::uint64_t advance_ns, const std::function<void()>& task) = 0;
+  };
+
+  void Post(std::function<void()> task) override {
+    const std::lock_guard lock(mutex_);
+    ready_.push_back(std::move(task));
+  }
   env::TimerId After(std::uint64_t delay_ns, std::function<void()> task) override {
     timers_.emplace(std::pair(now_ns_ + delay_ns, ++last_timer_), std::move(task));
     return last_timer_;
@@ -42,17 +54,15 @@ class ManualExecutor final : public env::Executor {
   }
   // A turn of the loop; false: there is nothing to do.
   bool RunOne() {
-    while (ready_.empty() && settle_ && settle_()) continue;
-    if (ready_.empty()) return false;
-    const std::function<void()> task = std::move(ready_.front());
-    ready_.pop_front();
-    task();
-    return true;
+    const std::function<void()> task = Pop();
+    if (companion_ != nullptr) return companion_->RunBeside(0, task) || task;
+    if (task) task();
+    return task != nullptr;
   }
   // Runs every timer that falls due on the way, at its time.
   void Advance(std::uint64_t ns) {
     RunReady();
-    if (advance_) advance_(ns);
+    if (companion_ != nullptr && companion_->RunBeside(ns, nullptr)) RunReady();
     const std::uint64_t until = now_ns_ + ns;
     while (!timers_.empty() && timers_.begin()->first.first <= until) {
       const auto timer = timers_.extract(timers_.begin());
@@ -62,22 +72,29 @@ class ManualExecutor final : public env::Executor {
     }
     now_ns_ = until;
   }
-  // Another executor, in another thread, belongs to it (threaded_backend_testing.h): `settle` waits until that has
-  // nothing to do, and says whether it had; `advance` moves its time first.
-  void JoinWith(std::function<bool()> settle, std::function<void(std::uint64_t)> advance) {
-    settle_ = std::move(settle);
-    advance_ = std::move(advance);
+  void JoinWith(Companion* companion) { companion_ = companion; }
+  bool idle() {
+    const std::lock_guard lock(mutex_);
+    return ready_.empty();
   }
   std::uint64_t now_ns() const { return now_ns_; }
   std::size_t timers() const { return timers_.size(); }
 
  private:
+  std::function<void()> Pop() {
+    const std::lock_guard lock(mutex_);
+    if (ready_.empty()) return nullptr;
+    std::function<void()> task = std::move(ready_.front());
+    ready_.pop_front();
+    return task;
+  }
+
+  std::mutex mutex_;  // of ready_
   std::deque<std::function<void()>> ready_;
   std::map<std::pair<std::uint64_t, env::TimerId>, std::function<void()>> timers_;
   std::uint64_t now_ns_ = 1'000'000'000;
   env::TimerId last_timer_ = 0;
-  std::function<bool()> settle_;
-  std::function<void(std::uint64_t)> advance_;
+  Companion* companion_ = nullptr;
 };
 
 class CountingRandom final : public env::Random {
@@ -146,6 +163,7 @@ class FakeBackend final : public coord::MachineBackend {
     entry.kind = consensus::EntryKind::kCommand;
     entry.payload = Bytes(std::move(encoded));
     std::shared_ptr<replica::Outcome> outcome = machine_->Apply(entry);
+    on_view();
     ResumeWatches();
     Answer([done = std::move(done), outcome] { done(static_cast<const coord::CommandOutcome&>(*outcome)); });
   }
@@ -213,7 +231,12 @@ class FakeBackend final : public coord::MachineBackend {
     for (std::function<void()>& propose : std::exchange(held_proposals_, {})) propose();
   }
 
-  coord::ClusterView& view() { return view_; }
+  // For `view()->leader = ...`: at the end of that statement `on_view` is called.
+  auto view() {
+    const auto changed = [this](coord::ClusterView*) { on_view(); };
+    return std::unique_ptr<coord::ClusterView, decltype(changed)>(&view_, changed);
+  }
+  std::function<void()> on_view = [] {};
   Status refuse_with;  // unless ok, what proposals and barriers are answered with
   coord::RequestContext last_context;
   int proposals = 0;

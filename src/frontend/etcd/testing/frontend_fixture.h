@@ -17,10 +17,11 @@
 #include <utility>
 
 #include "base/result.h"
+#include "edge/edge_backend.h"
 #include "etcd/rpc.pb.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "frontend/etcd/testing/fake_backend.h"
-#include "frontend/etcd/testing/threaded_backend_testing.h"
+#include "frontend/etcd/testing/home_thread_testing.h"
 #include "net/grpc_server.h"
 
 namespace quorate::frontend::etcd {
@@ -62,11 +63,28 @@ inline bool GroupIsApart() {
   return apart;
 }
 
+// The way from an edge to `group`, whose executor is `there`.
+struct OverAnEdge {
+  OverAnEdge(FakeBackend& group, ManualExecutor& there, ManualExecutor& here, edge::Intake intake = {})
+      : home(group, there), backend(home, here, std::move(intake)) {
+    group.on_view = [this] { home.Publish(); };
+  }
+  Options With(Options options) {
+    options.shortcuts = &backend;
+    return options;
+  }
+
+  edge::Home home;
+  edge::EdgeBackend backend;
+};
+
 class FrontendTest : public testing::Test {
  protected:
   explicit FrontendTest(Options options = {})
-      : apart_(GroupIsApart() ? std::make_unique<ThreadedBackend>(backend_, home_, executor_) : nullptr),
-        frontend_(apart_ ? static_cast<coord::Backend&>(*apart_) : backend_, executor_, random_, std::move(options)) {}
+      : apart_(GroupIsApart() ? std::make_unique<OverAnEdge>(backend_, home_, executor_) : nullptr),
+        home_thread_(apart_ ? std::make_unique<HomeThread>(apart_->home, home_, executor_) : nullptr),
+        frontend_(apart_ ? static_cast<coord::Backend&>(apart_->backend) : backend_, executor_, random_,
+                  apart_ ? apart_->With(std::move(options)) : std::move(options)) {}
   // All calls have ended: nothing is held for anybody.
   ~FrontendTest() override {
     executor_.RunReady();
@@ -121,7 +139,8 @@ class FrontendTest : public testing::Test {
   ManualExecutor home_;  // of a group that is apart
   CountingRandom random_;
   FakeBackend backend_{GroupIsApart() ? home_ : executor_};
-  const std::unique_ptr<ThreadedBackend> apart_;
+  const std::unique_ptr<OverAnEdge> apart_;
+  const std::unique_ptr<HomeThread> home_thread_;
   EtcdFrontend frontend_;
 };
 

@@ -45,7 +45,9 @@ class LedgerRequest : public net::CallHandler {
   virtual Status Check() = 0;
   virtual void Run() = 0;  // the identity is known
 
-  const txn::LedgerIdentity& identity() { return *service_.identity(); }
+  // The call's own copy: another may make the service forget it meanwhile.
+  const txn::LedgerIdentity& identity() const { return identity_; }
+  virtual bool ShowsIdentity() const { return false; }  // then it is read anew: another reactor may have changed it
 
   // Asks the store, as long as `call` has something to ask.
   void Ask(std::shared_ptr<txn::LedgerCall> call, std::function<void()> then,
@@ -93,14 +95,19 @@ class LedgerRequest : public net::CallHandler {
 
  private:
   void Identify() {
-    if (service_.identity()) return Run();
+    if (service_.identity() && !ShowsIdentity()) {
+      identity_ = *service_.identity();
+      return Run();
+    }
     auto identify = std::make_shared<txn::Identify>(service_.random().Next());
     Ask(identify, [this, identify] {
-      service_.identity() = identify->identity();
+      identity_ = identify->identity();
+      service_.identity() = identity_;
       Run();
     });
   }
 
+  txn::LedgerIdentity identity_;
   std::unique_ptr<LocalCall> step_;
   bool received_ = false;
   int stale_ = 0;
@@ -310,6 +317,7 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
   using ReadingCall::ReadingCall;
 
  private:
+  bool ShowsIdentity() const override { return true; }
   Status Check() override { return request_.after().empty() ? Status::Ok() : CheckId(request_.after()); }
   void Run() override {
     limit_ = request_.limit() <= 0 ? kPage : std::min(request_.limit(), kPage);

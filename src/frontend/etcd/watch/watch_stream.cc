@@ -14,7 +14,9 @@ namespace {
 
 constexpr std::int64_t kNoWatchId = -1;  // of a refused watch, and of a reply that speaks for all watches
 constexpr std::uint64_t kProgressIntervalMinNs = 100'000'000;
-constexpr std::size_t kFragmentOverhead = 512 << 10;  // etcd fragments at its request limit plus this
+constexpr std::size_t kFragmentOverhead = 512 << 10;     // etcd fragments at its request limit plus this
+constexpr std::size_t kHeldRequestBytes = 64;            // besides its own
+constexpr std::size_t kHeldRequestsBytesMax = 16 << 20;  // enough to create and cancel all that a stream may have
 
 coord::WatchRequest RequestFromWire(etcdserverpb::WatchCreateRequest* wire) {
   coord::WatchRequest request;
@@ -52,21 +54,40 @@ WatchStream::WatchStream(const Wiring& wiring, LeaderMonitor& leader_monitor, ne
 }
 
 void WatchStream::OnMessage(std::string_view message) {
-  if (call_ == nullptr) return;
+  if (call_ == nullptr || (held_.empty() && Serve(message))) return;
+  held_bytes_ += message.size() + kHeldRequestBytes;
+  if (held_bytes_ > kHeldRequestsBytesMax) return End(TooManyRequests());
+  held_.emplace_back(message);
+}
+
+bool WatchStream::Serve(std::string_view message) {
   etcdserverpb::WatchRequest request;
-  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
-    return End(MalformedRequest(request.GetTypeName()));
+  const bool whole = request.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  const std::int64_t wanted_id = request.create_request().watch_id();
+  // A watch that is in a new one's way may yet be refused.
+  const bool independent = whole && request.has_create_request() &&
+                           !watches_.contains(wanted_id == 0 ? next_id_ : wanted_id) &&
+                           watches_.size() < wiring_.options.watches_per_stream;
+  if (asked_ > 0 && !independent) return false;
+  if (!whole) {
+    End(MalformedRequest(request.GetTypeName()));
+  } else if (request.has_create_request()) {
+    Create(request.mutable_create_request());
+  } else if (request.has_cancel_request()) {
+    Cancel(request.cancel_request().watch_id());
+  } else if (request.has_progress_request()) {
+    ReportProgress();
+  }  // else a request of a newer API; etcd passes over it too
+  return true;
+}
+
+void WatchStream::OnAnswered() {
+  if (--asked_ > 0) return;
+  std::list<std::string> held = std::exchange(held_, {});
+  for (; call_ != nullptr && !held.empty() && Serve(held.front()); held.pop_front()) {
+    held_bytes_ -= held.front().size() + kHeldRequestBytes;
   }
-  switch (request.request_union_case()) {
-    case etcdserverpb::WatchRequest::kCreateRequest:
-      return Create(request.mutable_create_request());
-    case etcdserverpb::WatchRequest::kCancelRequest:
-      return Cancel(request.cancel_request().watch_id());
-    case etcdserverpb::WatchRequest::kProgressRequest:
-      return ReportProgress();
-    case etcdserverpb::WatchRequest::REQUEST_UNION_NOT_SET:
-      return;  // a request of a newer API; etcd passes over it too
-  }
+  held_ = std::move(held);
 }
 
 coord::RequestContext WatchStream::context() const {
@@ -81,12 +102,14 @@ void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
   watch.progress_notify = request->progress_notify();
   watch.fragment = request->fragment();
   coord::WatchRequest coord_request = RequestFromWire(request);
+  ++asked_;
   if (const std::string wrong = WrongWith(coord_request, wanted_id); !wrong.empty()) {
     // Who may not watch the keys is told that first.
     return wiring_.backend.Read(context(), coord::MayReadQuery{coord_request.key, coord_request.end},
                                 [this, wrong, alive = std::weak_ptr<const bool>(alive_)](const auto& may) {
                                   if (alive.expired() || call_ == nullptr) return;
                                   RefuseCreate(may.ok() ? wrong : InFull(may.status()));
+                                  OnAnswered();
                                 });
   }
   std::int64_t id = wanted_id;
@@ -97,8 +120,11 @@ void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
   watch.start_revision = coord_request.start_revision;
   coord_request.id = id;
   watches_.emplace(id, watch);
-  const coord::WatchHandle handle = wiring_.backend.Watch(
-      context(), std::move(coord_request), this, [this, id](const Result<Revision>& began) { OnCreated(id, began); });
+  const coord::WatchHandle handle =
+      wiring_.backend.Watch(context(), std::move(coord_request), this, [this, id](const Result<Revision>& began) {
+        OnCreated(id, began);
+        OnAnswered();
+      });
   if (const auto found = watches_.find(id); found != watches_.end()) found->second.handle = handle;
 }
 
@@ -148,11 +174,13 @@ void WatchStream::WhenSynced(const std::vector<std::int64_t>& ids, std::function
     handles.push_back(watches_.at(id).handle);
     start = std::max(start, watches_.at(id).start_revision);
   }
+  ++asked_;
   wiring_.backend.AskProgress(std::move(handles),
                               [this, start, answer = std::move(answer),
                                alive = std::weak_ptr<const bool>(alive_)](std::optional<Revision> reached) {
-                                if (!alive.expired() && call_ != nullptr && reached && *reached >= start)
-                                  answer(*reached);
+                                if (alive.expired() || call_ == nullptr) return;
+                                if (reached && *reached >= start) answer(*reached);
+                                OnAnswered();
                               });
 }
 

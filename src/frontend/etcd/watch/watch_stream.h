@@ -8,10 +8,13 @@
 //  2. A progress reply at revision r is sent only when every event <= r of the watches it speaks for was sent.
 //  3. While more than net::kCallQueueCapBytes wait for the client, the stream takes nothing: its watches wait at a
 //  position in the history, not with a backlog.
+//  4. Requests are answered in their order, also by a backend that answers later: one that depends on what the
+//  backend has yet to say is held until then, and those behind it with it.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <string>
 #include <vector>
@@ -55,6 +58,8 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
     bool fragment = false;
   };
 
+  bool Serve(std::string_view message);  // false: not yet
+  void OnAnswered();                     // one of asked_
   void Create(etcdserverpb::WatchCreateRequest* request);
   void RefuseCreate(const std::string& reason);
   void OnCreated(std::int64_t id, const Result<Revision>& began);
@@ -79,6 +84,9 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   net::ServerCall* call_;                         // null once the call is over
   absl::btree_map<std::int64_t, Watch> watches_;  // by the id that the client knows
   std::int64_t next_id_ = 0;
+  std::size_t asked_ = 0;  // of the backend, and not yet answered
+  std::list<std::string> held_;
+  std::size_t held_bytes_ = 0;
   env::TimerId progress_timer_ = 0;  // 0 = not running
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

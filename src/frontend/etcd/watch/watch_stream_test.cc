@@ -390,11 +390,11 @@ TEST_F(WatchStreamTest, AStreamThatRequiresALeaderEndsAfterThreeElectionTimeouts
   patient.Create(Default);
   executor_.Advance(10 * timeout);
   EXPECT_FALSE(stream.call().finished.has_value());
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   executor_.Advance(2 * timeout);
-  backend_.view().leader = ReplicaId(0xB);
+  backend_.view()->leader = ReplicaId(0xB);
   executor_.Advance(timeout);
-  backend_.view().leader = ReplicaId();
+  backend_.view()->leader = ReplicaId();
   executor_.Advance(2 * timeout);
   EXPECT_FALSE(stream.call().finished.has_value());
   executor_.Advance(timeout);

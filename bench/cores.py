@@ -1,0 +1,185 @@
+#!/usr/bin/env python3
+"""How Quorate and etcd grow with the number of cores; writes that section of docs/PERFORMANCE.md and its plot.
+
+    bench/cores.py [PART...] [--seconds S] [--rounds N] [--no-write]
+
+PARTs: growth eight watchers three alone; none = all, in about eight minutes. A core is a slice here (bench/slices.py); the load generator is
+outside the limits. Compared with the newest etcd that tools/run-bench knows. Exit status: 0 good or skipped, 1 a wrong answer.
+"""
+import argparse
+import contextlib
+import dataclasses
+import datetime
+import importlib
+import json
+import pathlib
+import statistics
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from typing import Any
+
+sys.dont_write_bytecode = True
+import slices  # noqa: E402
+
+servers: Any = importlib.import_module("servers")  # which has no types
+REACTORS = {1: 0, 2: 0, 4: 3, 8: 6}  # what a server chooses on so many cores
+PLOT = servers.ROOT / "docs/cores.svg"
+Table = list[list[str]]
+
+
+@dataclasses.dataclass
+class Bench:
+    etcd_name: str
+    etcd: pathlib.Path
+    directory: pathlib.Path
+    rounds: int
+    seconds: float
+    writes: bool
+
+    def tls_flags(self) -> list[str]:
+        certificate, key = str(self.directory / "tls.pem"), str(self.directory / "tls.key")
+        if not pathlib.Path(key).exists():
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=bench",
+                            "-keyout", key, "-out", certificate], check=True, capture_output=True)
+        return ["--cert-file", certificate, "--key-file", key]
+
+    def command(self, cores: int, reactors: int | None) -> Callable[[Any, int], list[str]]:
+        """etcd's if `reactors` is None. The address that would be the admin port speaks TLS to clients."""
+        def of(cluster: Any, i: int) -> list[str]:
+            if reactors is None:
+                words, listen = ["env", f"GOMAXPROCS={cores}", *servers.etcd_command(self.etcd)(cluster, i)], "--listen-client-urls"
+            else:
+                words, listen = [*servers.quorate_command(cluster, i), "--reactors", str(reactors)], "--listen-etcd"
+                del words[words.index("--listen-admin"):words.index("--listen-admin") + 2]
+            words[words.index(listen) + 1] = f"http://{cluster.clients[i]},https://{cluster.admins[i]}"
+            return words + self.tls_flags()
+        return of
+
+    @contextlib.contextmanager
+    def up(self, cores: int, nodes: int = 1, percent: int = 12, other: int | None = None) -> Iterator[list[Any]]:
+        """Quorate, and etcd or a Quorate with `other` reactors."""
+        with contextlib.ExitStack() as stack:
+            clusters = []
+            for reactors in (REACTORS[cores], other):
+                data = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir=self.directory))) / "data"
+                name = "etcd" if reactors is None else "quorate"
+                clusters.append(stack.enter_context(servers.Cluster(name, nodes, data, self.command(cores, reactors))))
+                for process in clusters[-1].processes:
+                    stack.enter_context(slices.held(process.pid, cores, percent))
+            yield clusters
+
+    def medians(self, clusters: list[Any], load: str, field: str = "ops_per_s", tls: bool = False, longer: int = 1) -> list[float]:
+        def once(cluster: Any) -> float:
+            where = [f"https://{cluster.admins[0]}", "--insecure-skip-tls-verify"] if tls else [",".join(cluster.clients)]
+            done = subprocess.run([servers.QUORATE, "bench", *load.split(), "--seconds", str(longer * self.seconds), "--warmup", str(longer * 0.25),
+                                   "--json", "--endpoints", *where], stdout=subprocess.PIPE, text=True, check=True)
+            return float(json.loads(done.stdout.splitlines()[-1])[field])
+        rounds = [[once(cluster) for cluster in clusters] for _ in range(self.rounds)]
+        print(f"cores: {load}: {rounds}", file=sys.stderr)
+        return [statistics.median(column) for column in zip(*rounds)]
+
+    def head(self, title: str) -> list[str]:
+        return [title, "Quorate", self.etcd_name, "ratio", "target", "met"]
+
+
+def row(title: str, rates: list[float], target: int = 0) -> list[str]:
+    ratio = rates[0] / max(rates[1], 1)
+    verdict = [f"at least {target}x", "yes" if ratio >= target else "**no**"] if target else ["", ""]
+    return [title, *(f"{rate:,.0f}" for rate in rates), f"{ratio:.2f}", *verdict]
+
+
+def plot(measured: dict[str, dict[int, list[float]]], names: list[str]) -> str:
+    out = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 760 270" font-family="sans-serif" font-size="12" text-anchor="middle">',
+           '<rect width="760" height="270" fill="white"/>']
+    for panel, (op, rates) in enumerate(measured.items()):
+        left, most = 20 + 380 * panel, max(max(pair) for pair in rates.values())
+        out += [f'<text x="{left + 170}" y="18" font-weight="bold">{op}s a second, 256 connections</text>',
+                f'<path d="M{left} 35V230h335" fill="none" stroke="#888"/><text x="{left + 170}" y="264">slices</text>']
+        out += [f'<text x="{left + 40 * cores}" y="246">{cores}</text>' for cores in rates]
+        for which, colour in enumerate(("#1560bd", "#b3541e")):
+            points = [(left + 40 * cores, round(230 - 180 * pair[which] / most)) for cores, pair in rates.items()]
+            line = " ".join(f"{x},{y}" for x, y in points)
+            out.append(f'<polyline points="{line}" fill="none" stroke="{colour}" stroke-width="2"/>')
+            out += [f'<circle cx="{x}" cy="{y}" r="3" fill="{colour}"/>' for x, y in points]
+            out.append(f'<text x="{points[-1][0]}" y="{points[-1][1] - 9}" fill="{colour}" text-anchor="end">'
+                       f'{names[which]}: {rates[max(rates)][which]:,.0f}</text>')
+    return "\n".join([*out, "</svg>", ""])
+
+
+def growth(bench: Bench) -> Table:
+    measured: dict[str, dict[int, list[float]]] = {"put": {}, "get": {}}
+    for cores in REACTORS:
+        with bench.up(cores) as clusters:
+            for op, rates in measured.items():
+                rates[cores] = bench.medians(clusters, f"{op} --conns 256 --keys 1000")
+    if bench.writes:
+        PLOT.write_text(plot(measured, ["Quorate", bench.etcd_name]))
+    targets = {("put", 8): 2, ("get", 8): 3}
+    return [bench.head("one node, 256 connections"),
+            *(row(f"{op}s/s, {cores} x 12 %, `--reactors {REACTORS[cores]}`", pair, targets.get((op, cores), 0))
+              for op, rates in measured.items() for cores, pair in rates.items())]
+
+
+def eight(bench: Bench) -> Table:
+    table = [bench.head("one node, 8 x 12 %")]
+    with bench.up(8) as clusters:
+        for title, shape, tls, targets in (("64 connections", "--conns 64", False, (2, 3)),
+                                           ("8 connections with 32 in flight", "--conns 8 --inflight 32", False, (3, 4)),
+                                           ("the same with TLS", "--conns 8 --inflight 32", True, (2, 3))):
+            for op, target in zip(("put", "get"), targets):
+                table.append(row(f"{op}s/s, {title}", bench.medians(clusters, f"{op} {shape} --keys 1000", tls=tls), target))
+    return table
+
+
+def watchers(bench: Bench) -> Table:
+    with bench.up(8) as clusters:
+        rates = bench.medians(clusters, "watch --watches 10000", "events_per_s", longer=3)
+    return [bench.head("one node, 8 x 12 %"), row("events/s, 10,000 watchers on one key, a connection each", rates, 10)]
+
+
+def three(bench: Bench) -> Table:
+    with bench.up(4, nodes=3, percent=10) as clusters:
+        return [bench.head("three nodes, 4 x 10 % each"),
+                *(row(f"{op}s/s, 256 connections", bench.medians(clusters, f"{op} --conns 256 --keys 1000")) for op in ("put", "get"))]
+
+
+def alone(bench: Bench) -> Table:
+    table = [["one connection, 8 x 12 %, p50 ms", f"`--reactors {REACTORS[8]}`", "`--reactors 0`"]]
+    with bench.up(8, other=0) as clusters:
+        for op, tls in (("put", False), ("get", False), ("get", True)):
+            times = bench.medians(clusters, f"{op} --conns 1 --keys 100", "p50_ms", tls)
+            table.append([op + (" with TLS" if tls else ""), *(f"{ms:.3f}" for ms in times)])
+    return table
+
+
+PARTS = {part.__name__: part for part in (growth, eight, watchers, three, alone)}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(PARTS))
+    parser.add_argument("--seconds", type=float, default=1, help="of each round")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/ alone")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.parts) - set(PARTS):
+        parser.error(f"no part {unknown.pop()}: {' '.join(PARTS)}")
+    if not slices.available():
+        print("cores: skipped: it needs root and the cpu controller of cgroup v1 or v2", file=sys.stderr)
+        return
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
+        name, etcd = servers.etcds()[-1]
+        bench = Bench(name, etcd, pathlib.Path(directory), arguments.rounds, arguments.seconds, not arguments.no_write)
+        for part in arguments.parts or PARTS:
+            head, *rows = PARTS[part](bench)
+            text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/cores.py {part} --rounds {bench.rounds} --seconds "
+                    f"{bench.seconds:g}`. {servers.machine()}.\n\n" + "\n".join(f"| {' | '.join(cells)} |" for cells in [head, ["---"] * len(head), *rows]))
+            print(text)
+            if bench.writes:
+                servers.write_section(f"<!-- {part}: written by bench/cores.py -->", f"<!-- end of {part} -->", text)
+
+
+if __name__ == "__main__":
+    main()

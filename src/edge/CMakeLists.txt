@@ -1,0 +1,1 @@
+quorate_library(edge DEPS quorate_base quorate_env quorate_coord)

@@ -1,0 +1,36 @@
+// Downloads: snapshots that an edge's clients read. Each is opened, read and let go at home; its pieces cross.
+//
+// Owned by EdgeBackend, whose thread rule it has. It outlives what it opens.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "coord/backend.h"
+#include "edge/crossing.h"
+
+namespace quorate::edge {
+
+class Downloads {
+ public:
+  Downloads(coord::Backend& group, Crossing& crossing) : group_(group), crossing_(crossing) {}
+
+  std::unique_ptr<coord::SnapshotDownload> Open(coord::SnapshotFormat format);
+
+ private:
+  class Download;
+  using Piece = coord::SnapshotDownload::Piece;
+
+  // Both at home.
+  void ReadNext(std::uint64_t id);
+  void Tell(std::uint64_t id, std::uint64_t estimate_bytes, Result<Piece> piece);
+
+  coord::Backend& group_;
+  Crossing& crossing_;
+  std::uint64_t last_id_ = 0;
+  std::map<std::uint64_t, Download*> at_edge_;
+  std::map<std::uint64_t, Result<std::unique_ptr<coord::SnapshotDownload>>> at_home_;
+};
+
+}  // namespace quorate::edge

@@ -1,0 +1,85 @@
+// EdgeBackend: a group as a frontend sees it from another thread. Questions cross to home and answers back, as values;
+// commands, queries and contexts are carried whole, whatever is in them.
+//
+// Made by server/reactors, one for each edge. Thread rule: the edge's thread. It is made and destroyed on home's, while
+// the edge does not run and the group is there; afterwards neither executor runs again.
+// Invariants:
+//  1. The group is asked in the order of the calls. Events and answers come in the order in which the group gave them.
+//  2. Nothing is answered from inside a call.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "coord/backend.h"
+#include "edge/crossing.h"
+#include "edge/downloads.h"
+#include "edge/shortcuts.h"
+#include "edge/trips.h"
+#include "edge/watches.h"
+
+namespace quorate::edge {
+
+class EdgeBackend final : public coord::Backend, public Shortcuts {
+ public:
+  EdgeBackend(Home& home, env::Executor& executor, Intake intake = {});
+  ~EdgeBackend() override;
+
+  void Propose(const coord::RequestContext& context, coord::Command command,
+               std::function<void(Result<coord::CommandOutcome>)> done) override;
+  void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
+  void Read(const coord::RequestContext& context, coord::Query query,
+            std::function<void(Result<coord::Answer>)> done) override;
+  void Admit(const coord::RequestContext& context, coord::Right right, std::function<void(Status)> done) override;
+  coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
+                           std::function<void(Result<Revision>)> created) override;
+  void CancelWatch(coord::WatchHandle watch) override { watches_.Cancel(watch); }
+  void AskProgress(std::vector<coord::WatchHandle> watches, std::function<void(std::optional<Revision>)> done) override;
+  void ResumeWatches() override { watches_.Resume(); }
+  coord::ClusterView cluster() const override;
+  void MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) override;
+  // Why it could not be opened is told by the download's first piece.
+  Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override;
+
+  void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
+                   std::function<void(ReadOrNot)> done) override;
+  void ProposeIfSmall(coord::RequestContext context, coord::CommandBody body,
+                      std::function<void(ProposedOrNot)> done) override;
+
+  Crossing& crossing() { return crossing_; }
+
+ private:
+  template <class Body>
+  struct Asked {
+    coord::RequestContext context;
+    Body body;
+  };
+  struct SmallRead {
+    coord::RequestContext context;
+    bool serializable = false;
+    coord::Query query;
+    std::vector<coord::SizeQuery> sizes;
+    std::uint64_t bytes_max = 0;
+  };
+  using SmallReads = Trips<SmallRead, ReadOrNot>;
+
+  void WeighAndRead(SmallReads::Trip& trip);  // at home
+
+  Crossing crossing_;
+  Home& home_;
+  coord::Backend& group_;  // touched at home only
+  mutable Home::View view_;
+  Watches watches_;
+  Downloads downloads_{group_, crossing_};
+  // Last, for what waits for an answer may hold a watch or a download.
+  Trips<Asked<coord::Command>, Result<coord::CommandOutcome>> proposals_{crossing_};
+  Trips<Asked<coord::Query>, Result<coord::Answer>> reads_{crossing_};
+  Trips<coord::RequestContext, Status> checks_{crossing_};
+  SmallReads small_reads_{crossing_};
+  Trips<Asked<std::shared_ptr<coord::CommandBody>>, ProposedOrNot> small_proposals_{crossing_};
+};
+
+}  // namespace quorate::edge

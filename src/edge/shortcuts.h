@@ -1,0 +1,39 @@
+// Shortcuts: what takes a frontend several questions to its backend (the barrier, how large the answer will be, the
+// thing itself) as one, for a group in another thread. Only small answers are made without the client having room for
+// them: else all requests that arrive together would be answered before the first answer is counted.
+//
+// Implemented by EdgeBackend, used by the frontend's KvService. Thread rule and answers as of coord::Backend.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <variant>
+
+#include "coord/backend.h"
+
+namespace quorate::edge {
+
+// Times the calls that a connection may have open, this is what it may have waiting for it.
+inline constexpr std::uint64_t kSmallAnswerBytes = 4096;
+
+// Nothing was done; who has room for so many bytes asks the backend.
+template <class Request>
+struct NotSmall {
+  Request request;
+  std::uint64_t bytes = 0;
+};
+
+class Shortcuts {
+ public:
+  using ReadOrNot = std::variant<Result<coord::Answer>, NotSmall<coord::Query>>;
+  using ProposedOrNot = std::variant<Result<coord::CommandOutcome>, NotSmall<coord::CommandBody>>;
+
+  virtual ~Shortcuts() = default;
+  // Behind a barrier, unless `serializable`. REQUIRES a RangeQuery or a TxnQuery.
+  virtual void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
+                           std::function<void(ReadOrNot)> done) = 0;
+  virtual void ProposeIfSmall(coord::RequestContext context, coord::CommandBody body,
+                              std::function<void(ProposedOrNot)> done) = 0;
+};
+
+}  // namespace quorate::edge

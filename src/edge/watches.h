@@ -1,0 +1,66 @@
+// Watches: the edge's half of its clients' watches. The hub stays at home, where WatchFeed speaks to it.
+//
+// Owned by EdgeBackend, whose thread rule it has. Invariants, besides those of coord/watch.h:
+//  1. A sink that cannot take is given nothing, and nothing is kept for it. Events that were under way when it became
+//  full are dropped, and their watch begins anew at home with the first of them.
+//  2. Until home has confirmed that, what comes for the watch is of its former life: it is dropped, progress too.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "edge/trips.h"
+#include "edge/watch_feed.h"
+
+namespace quorate::edge {
+
+class Watches final : private WatchFeed::Receiver {
+ public:
+  Watches(coord::Backend& group, Crossing& crossing, env::Executor& executor)
+      : crossing_(crossing), executor_(executor), feed_(group, crossing, *this) {}
+
+  // All as of coord::Backend.
+  coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
+                         std::function<void(Result<Revision>)> created);
+  void Cancel(coord::WatchHandle handle);
+  void AskProgress(std::vector<coord::WatchHandle> handles, std::function<void(std::optional<Revision>)> done);
+  void Resume();
+
+ private:
+  struct Sink {
+    coord::WatchSink* real = nullptr;
+    std::shared_ptr<WatchFeed::Stream> stream;
+    std::size_t watches = 0;
+  };
+  struct Watch {
+    coord::WatchRequest request;
+    Sink* sink = nullptr;
+    bool begun = false;  // home has confirmed it
+  };
+
+  void OnEvents(coord::WatchHandle handle, Revision revision, std::vector<coord::WatchEvent> events) override;
+  void OnCompacted(coord::WatchHandle handle, Revision compact_revision) override;
+  Watch* FindBegun(coord::WatchHandle handle);
+  void Begin(coord::WatchHandle handle, coord::RequestContext context, std::function<void(Result<Revision>)> created);
+  bool HasRoom(Sink& sink);  // if not, home is told
+  void LookLater();
+
+  Crossing& crossing_;
+  env::Executor& executor_;
+  std::unordered_map<coord::WatchSink*, Sink> sinks_;
+  std::unordered_set<Sink*> full_;
+  std::unordered_map<coord::WatchHandle, Watch> watches_;
+  coord::WatchHandle last_handle_ = 0;
+  bool looks_soon_ = false;
+  bool looks_later_ = false;
+  Trips<coord::WatchRequest, Result<Revision>> beginnings_{crossing_};
+  Trips<std::vector<coord::WatchHandle>, std::optional<Revision>> progress_{crossing_};
+  WatchFeed feed_;
+};
+
+}  // namespace quorate::edge

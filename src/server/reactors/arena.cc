@@ -1,0 +1,30 @@
+#include "server/reactors/arena.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+// NOLINTNEXTLINE(readability-identifier-naming): jemalloc's; null where that is not linked in
+extern "C" [[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* old_size, void* fresh, std::size_t size);
+
+namespace quorate::server {
+namespace {
+
+constexpr std::uint64_t kDecayNs = 1'000'000'000;
+
+// An arena gives pages back only while it is used, and an edge without clients does nothing.
+void KeepDecaying(env::Executor& executor, unsigned arena) {
+  mallctl(std::string("arena.").append(std::to_string(arena)).append(".decay").c_str(), nullptr, nullptr, nullptr, 0);
+  executor.After(kDecayNs, [&executor, arena] { KeepDecaying(executor, arena); });
+}
+
+}  // namespace
+
+void TakeOwnArena(env::Executor& executor) {
+  unsigned arena = 0;
+  std::size_t size = sizeof arena;
+  if (mallctl == nullptr || mallctl("arenas.create", &arena, &size, nullptr, 0) != 0) return;
+  if (mallctl("thread.arena", nullptr, nullptr, &arena, size) == 0) KeepDecaying(executor, arena);
+}
+
+}  // namespace quorate::server

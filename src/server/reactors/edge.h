@@ -1,0 +1,50 @@
+// Edge: a thread that serves some of the client port's connections: sockets, TLS, HTTP, gRPC and a frontend of its own,
+// over an edge::EdgeBackend. What plain HTTP asks about the member (/health, /metrics, /version) home answers.
+//
+// Made by Reactors. Thread rule: its methods are called on home's thread, which touches nothing else of it between
+// Start and Stop.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "edge/edge_backend.h"
+#include "env/posix/asio_executor.h"
+#include "env/posix/os_random.h"
+#include "frontend/etcd/etcd_frontend.h"
+#include "net/listener.h"
+
+namespace quorate::server {
+
+class Edge final : private net::HttpService {
+ public:
+  // `port` accepts for it, and `at_home` is what that answers with.
+  Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, frontend::etcd::Options options);
+
+  std::thread::native_handle_type Start(const std::string& name);
+  // What home has answered goes to the sockets, the connections are closed, the thread ends. Waits for that.
+  void Stop();
+  // `done` is called on home's thread.
+  void Count(std::function<void(const net::ServerMetrics&)> done);
+
+ private:
+  void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
+  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+  std::optional<net::HttpHeaders> AcceptWebSocket(const net::HttpRequest& request) override;
+
+  net::HttpService& at_home_;
+  env::AsioExecutor executor_;
+  env::OsRandom random_;
+  net::Reactor reactor_{executor_.context(), net::Reactor::SystemCalls::kShared};
+  bool serving_ = true;
+  edge::EdgeBackend backend_;
+  edge::Trips<net::HttpRequest, net::HttpResponse> pages_{backend_.crossing()};
+  frontend::etcd::EtcdFrontend frontend_;
+  net::Listener listener_;
+  std::thread thread_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,99 @@
+#include "server/reactors/reactors.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "server/reactors/edge.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::uint64_t kLookEveryNs = 1'000'000'000;
+constexpr double kAtItsLimit = 0.9;
+constexpr std::uint64_t kSayAfterSeconds = 10;
+constexpr std::uint64_t kSayAgainSeconds = 600;
+
+std::uint64_t CpuNs(clockid_t clock) {
+  timespec time{};
+  ::clock_gettime(clock, &time);
+  return static_cast<std::uint64_t>(time.tv_sec * 1'000'000'000 + time.tv_nsec);
+}
+
+}  // namespace
+
+Reactors::Reactors(coord::Backend& group, env::Executor& executor, net::Listener* port)
+    : home_(group, executor), port_(port), looked_ns_(net::Reactor::NowNs()) {
+  AddThread("home", ::pthread_self());
+}
+
+Reactors::~Reactors() {
+  Stop();
+}
+
+void Reactors::AddThread(std::string name, pthread_t thread) {
+  clockid_t clock{};
+  CHECK(::pthread_getcpuclockid(thread, &clock) == 0);
+  threads_.push_back({std::move(name), clock, CpuNs(clock)});
+}
+
+// Listeners of one port know each other: all are there before the first runs, and until the last has ended.
+void Reactors::Start(std::size_t edges, net::HttpService& at_home, const frontend::etcd::Options& options) {
+  if (port_ == nullptr) return;
+  while (edges_.size() < edges) edges_.push_back(std::make_unique<Edge>(home_, *port_, at_home, options));
+  for (const auto& edge : edges_) {
+    const std::string name = std::string("edge-").append(std::to_string(threads_.size()));
+    AddThread(name, edge->Start(name));
+  }
+}
+
+void Reactors::Stop() {
+  for (const auto& edge : edges_) edge->Stop();
+  edges_.clear();
+}
+
+void Reactors::Look(std::uint64_t now_ns) {
+  Publish();
+  if (now_ns < looked_ns_ + kLookEveryNs) return;
+  const auto passed = static_cast<double>(now_ns - std::exchange(looked_ns_, now_ns));
+  for (Thread& thread : threads_) {
+    const std::uint64_t before = std::exchange(thread.busy_ns, CpuNs(thread.clock));
+    thread.busy = std::min(1.0, static_cast<double>(thread.busy_ns - before) / passed);
+  }
+  SayWhenBusy();
+}
+
+void Reactors::SayWhenBusy() {
+  const bool any = std::ranges::any_of(threads_, [](const Thread& thread) { return thread.busy >= kAtItsLimit; });
+  busy_seconds_ = any ? busy_seconds_ + 1 : 0;
+  if (busy_seconds_ % kSayAgainSeconds != kSayAfterSeconds) return;
+  std::string line = "a reactor is at its limit:";
+  for (const Thread& thread : threads_) {
+    line.append(" ").append(thread.name).append(" ").append(std::to_string(static_cast<int>(100 * thread.busy)));
+    line.append(&thread == &threads_.back() ? " %" : " %,");
+  }
+  LogInfo(line);
+}
+
+void Reactors::Count(std::function<void()> done) {
+  if (port_ != nullptr) threads_.front().counted = port_->metrics();
+  if (edges_.empty()) return done();
+  const auto round = std::make_shared<std::pair<std::size_t, std::function<void()>>>(edges_.size(), std::move(done));
+  for (std::size_t i = 0; i < edges_.size(); ++i) {
+    edges_[i]->Count([this, i, round](const net::ServerMetrics& metrics) {
+      threads_[i + 1].counted = metrics;
+      auto& [missing, then] = *round;
+      if (--missing == 0) std::exchange(then, nullptr)();
+    });
+  }
+}
+
+net::ServerMetrics Reactors::Total() const {
+  net::ServerMetrics total;
+  for (const Thread& thread : threads_) total.Add(thread.counted);
+  return total;
+}
+
+}  // namespace quorate::server

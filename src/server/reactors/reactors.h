@@ -1,0 +1,63 @@
+// Reactors: the threads that serve the client port, home and its edges: their beginning and end, what they have counted
+// together, and how busy each is.
+//
+// Made by Node. Thread rule: home's thread, whose executor does not run again after Stop.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <ctime>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "edge/home.h"
+#include "frontend/etcd/wiring.h"
+#include "net/listener.h"
+
+namespace quorate::server {
+
+class Edge;
+
+class Reactors {
+ public:
+  struct Thread {
+    std::string name;  // "home", "edge-1", ...
+    clockid_t clock{};
+    std::uint64_t busy_ns = 0;        // on a core, since its start
+    double busy = 0;                  // the share of the last second
+    net::ServerMetrics counted = {};  // as of the last Count
+  };
+
+  // `port`: null when there is none for clients.
+  Reactors(coord::Backend& group, env::Executor& executor, net::Listener* port);
+  ~Reactors();
+
+  // Before the port accepts. `at_home` is what it answers with.
+  void Start(std::size_t edges, net::HttpService& at_home, const frontend::etcd::Options& options);
+  void Stop();  // while the group is there
+  // The group may have changed (edge/home.h).
+  void Publish() {
+    if (!edges_.empty()) home_.Publish();
+  }
+  void Look(std::uint64_t now_ns);  // several times a second
+
+  // Asks every reactor for its numbers; without edges `done` is called from inside.
+  void Count(std::function<void()> done);
+  const std::vector<Thread>& threads() const { return threads_; }
+  net::ServerMetrics Total() const;  // as of the last Count
+
+ private:
+  void AddThread(std::string name, pthread_t thread);
+  void SayWhenBusy();
+
+  edge::Home home_;
+  net::Listener* const port_;
+  std::vector<std::unique_ptr<Edge>> edges_;
+  std::vector<Thread> threads_;  // home, then the edges
+  std::uint64_t looked_ns_ = 0;
+  std::uint64_t busy_seconds_ = 0;  // in a row, in which one was at its limit
+};
+
+}  // namespace quorate::server

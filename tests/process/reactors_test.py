@@ -1,0 +1,178 @@
+#!/usr/bin/env python3
+"""Members with --reactors 3: where connections go, what holds over all reactors together, and how they end."""
+import base64
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import os
+import re
+import signal
+import socket
+import ssl
+import subprocess
+
+from certificates import Ca
+from cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+
+FLAGS = ("--reactors", "3", "--home-connections", "1", "--bcrypt-cost", "4")
+NAMES = ["home", "edge-1", "edge-2", "edge-3"]
+KEY = base64.b64encode(b"k").decode()
+
+
+def spread(member):
+    return [member.metric(f'quorate_reactor_connections{{reactor="{name}"}}') for name in NAMES]
+
+
+def connect(member):
+    connection = http.client.HTTPConnection(member.etcd, timeout=PATIENCE_SECONDS)
+    connection.connect()
+    return connection
+
+
+def on_every_reactor(member):
+    wait_for("former connections to be closed", lambda: spread(member) == [0, 0, 0, 0])
+    connections = [connect(member) for _ in NAMES]
+    wait_for("one connection on each reactor", lambda: spread(member) == [1, 1, 1, 1])
+    return connections
+
+
+def post(connection, path, **body):
+    connection.request("POST", f"/v3/{path}", json.dumps(body))
+    return connection.getresponse()
+
+
+def call(connection, path, **body):
+    return json.load(post(connection, path, **body))
+
+
+def watch(connection):
+    stream = post(connection, "watch", create_request={"key": KEY})
+    assert json.loads(stream.readline())["result"]["created"]
+    return stream
+
+
+def bench(member, words):
+    return subprocess.Popen([QUORATE, "bench", *words.split(), "--endpoints", member.etcd], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+
+def status_metrics_and_log_speak_of_all_reactors():
+    with Cluster(1, flags=FLAGS) as cluster:
+        member = cluster.members[0]
+        connections = on_every_reactor(member)
+        for connection in connections:
+            connection.request("GET", "/metrics")
+            assert b"\nquorate_etcd_connections 4\n" in connection.getresponse().read()
+        for load in ("put --conns 8 --inflight 8", "get --conns 8 --keys 100", "watch --watches 300 --conns 6"):
+            assert bench(member, f"{load} --seconds 0.3 --warmup 0").wait() == 0, load
+        wait_for("an edge's time", lambda: member.metric('quorate_reactor_busy_seconds_total{reactor="edge-3"}') > 0.001)
+        assert [reactor["name"] for reactor in member.status()["reactors"]] == NAMES
+        assert "reactors for clients beside the home thread: 3" in member.log_text()
+
+
+def users_are_asked_for_on_all_reactors_at_once():
+    with Cluster(1, flags=FLAGS) as cluster:
+        home, *edges = on_every_reactor(cluster.members[0])
+        call(edges[0], "auth/user/add", name="root", password="secret")
+        call(edges[1], "auth/user/grant", user="root", role="root")
+        assert all("header" in call(edge, "maintenance/defragment") for edge in edges)
+        assert "header" in call(home, "auth/enable")
+        assert all("user name is empty" in call(edge, "maintenance/defragment")["message"] for edge in edges)
+
+
+def the_limit_of_connections_is_that_of_all_reactors():
+    with Cluster(1, flags=FLAGS, start=False) as cluster:
+        member = cluster.members[0]
+        member.open_files_max = 400
+        member.start()
+        most = int(wait_for("the limit", lambda: re.search(r"at most (\d+) client connections", member.log_text()))[1])
+        connections = [connect(member) for _ in range(most + 1)]
+        assert connections.pop().sock.recv(1) == b""
+        assert all("header" in call(connection, "kv/range", key=KEY) for connection in connections)
+
+
+def answers_that_nobody_takes_are_bounded_over_all_reactors():
+    with Cluster(1, flags=FLAGS) as cluster:
+        member = cluster.members[0]
+        cluster.fill(24)
+        everything = json.dumps({"key": "AA==", "range_end": "AA==", "sort_order": "DESCEND"})
+        connections = [connect(member) for _ in range(24)]  # by itself no reactor would reach the limit
+        for connection in connections:
+            connection.request("POST", "/v3/kv/range", everything)
+        wait_for("the limit", lambda: member.metric("quorate_etcd_output_bytes") > 250 << 20)
+        for _ in range(10):
+            assert "header" in call(connect(member), "kv/put", key=KEY)
+            assert member.metric("quorate_etcd_output_bytes") < 512 << 20
+        for connection in connections[:-1]:
+            connection.close()
+        assert len(connections[-1].getresponse().read()) > 24 << 20
+
+
+def connections_that_come_and_go_leave_nothing():
+    with Cluster(1, flags=FLAGS) as cluster:
+        member = cluster.members[0]
+
+        def visit(number):
+            with contextlib.closing(connect(member)) as connection:
+                if number % 3 == 0:
+                    watch(connection).close()
+                else:  # and leaves before the answer
+                    connection.request("POST", "/v3/kv/range" if number % 30 != 1 else "/v3/kv/put", json.dumps({"key": KEY}))
+
+        def sockets():
+            folder = f"/proc/{member.process.pid}/fd"
+            return sum(os.readlink(f"{folder}/{fd}").startswith("socket") for fd in os.listdir(folder))
+
+        before = wait_for("its sockets", sockets)
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            list(pool.map(visit, range(3000)))
+        assert bench(member, "watch --watches 900 --seconds 0.1 --warmup 0").wait() == 0
+        for name in ("quorate_etcd_connections", "quorate_etcd_calls", "quorate_etcd_output_bytes", "etcd_debugging_mvcc_watcher_total"):
+            wait_for(f"{name} to be 0", lambda: member.metric(name) == 0)
+        wait_for("its sockets to be closed", lambda: sockets() <= before)
+
+
+def tls_is_the_edges_work_and_all_take_a_new_certificate():
+    with Cluster(1, flags=FLAGS, start=False) as cluster:
+        member, ca, port = cluster.members[0], Ca(cluster.directory, "ca"), free_ports(1)[0]
+        certificate, key = ca.issue("first", "server")
+        member.also_listens = [f"https://127.0.0.1:{port}"]
+        member.start("--cert-file", str(certificate), "--key-file", str(key))
+        wait_for("the member", lambda: "is serving" in member.log_text())
+        context = ssl.create_default_context(cafile=ca.file)
+        kept = []
+        for count, name in enumerate(("first", "second"), 1):
+            ca.issue(name, "server")
+            for _ in range(3):
+                kept.append(context.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost"))
+                assert kept[-1].getpeercert()["subject"] == ((("commonName", name),),)
+            assert spread(member) == [0, count, count, count]
+
+
+def sigterm_under_load_hands_over_and_closes_every_connection():
+    with Cluster(3, flags=FLAGS) as cluster:
+        leader = cluster.leader()
+        connections = on_every_reactor(leader)
+        for connection in connections:
+            watch(connection)
+        cluster.fill(8)
+        download, holder, waiter = (connect(leader) for _ in range(3))
+        assert post(download, "maintenance/snapshot").status == 200  # and is not read
+        assert "key" in call(holder, "lock/lock", name=KEY)
+        waiter.request("POST", "/v3/lock/lock", json.dumps({"name": KEY}))
+        load = bench(leader, "put --conns 12 --inflight 4 --seconds 600")
+        try:
+            wait_for("the load", lambda: leader.metric("quorate_revision") > 1000)
+            leader.kill(signal.SIGTERM)
+        finally:
+            load.kill()
+            load.wait()
+        assert leader.process.returncode == 0
+        assert all(connection.sock.recv(1) in (b"", b"\r") for connection in connections)
+        assert cluster.leader() is not leader
+
+
+if __name__ == "__main__":
+    run([status_metrics_and_log_speak_of_all_reactors, users_are_asked_for_on_all_reactors_at_once, the_limit_of_connections_is_that_of_all_reactors,
+         answers_that_nobody_takes_are_bounded_over_all_reactors, connections_that_come_and_go_leave_nothing,
+         tls_is_the_edges_work_and_all_take_a_new_certificate, sigterm_under_load_hands_over_and_closes_every_connection])
