@@ -75,7 +75,7 @@ def users_are_asked_for_on_all_reactors_at_once():
         home, *edges = on_every_reactor(cluster.members[0])
         call(edges[0], "auth/user/add", name="root", password="secret")
         call(edges[1], "auth/user/grant", user="root", role="root")
-        assert all("header" in call(edge, "maintenance/defragment") for edge in edges)
+        assert all(call(edge, "maintenance/defragment") == {} for edge in edges)
         assert "header" in call(home, "auth/enable")
         assert all("user name is empty" in call(edge, "maintenance/defragment")["message"] for edge in edges)
 
