@@ -24,11 +24,6 @@ class TimeHistogram {
     ++counts_[static_cast<std::size_t>(std::lower_bound(bounds_.begin(), bounds_.end(), seconds) - bounds_.begin())];
     sum_ns_ += ns;
   }
-  // REQUIRES the same bounds.
-  void Add(const TimeHistogram& other) {
-    for (std::size_t i = 0; i < counts_.size(); ++i) counts_[i] += other.counts_[i];
-    sum_ns_ += other.sum_ns_;
-  }
 
   std::span<const double> bounds() const { return bounds_; }
   // counts()[i] took at most bounds()[i]; the last of them took longer than any bound.

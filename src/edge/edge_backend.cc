@@ -119,19 +119,20 @@ void EdgeBackend::WeighAndRead(SmallReads::Trip& trip) {
   trip.Answer(NotSmall<coord::Query>{std::move(read.query), std::min(bytes, read.bytes_max)});
 }
 
-void EdgeBackend::ProposeIfSmall(coord::RequestContext context, coord::CommandBody body,
+void EdgeBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,
                                  std::function<void(ProposedOrNot)> done) {
   const auto ask = [this](auto& trip) {
     const auto weighed = [this, &trip](const Result<coord::Answer>& size) {
       if (!size.ok()) return trip.Answer(Result<coord::CommandOutcome>(size.status()));
       const std::uint64_t bytes = std::get<std::uint64_t>(size->body);
-      coord::CommandBody& asked = *trip.question.body;
-      if (bytes > kSmallAnswerBytes) return trip.Answer(NotSmall<coord::CommandBody>{std::move(asked), bytes});
-      group_.Propose(trip.question.context, {{}, std::move(asked)}, trip.Answerer());
+      coord::Command& asked = *trip.question.body;
+      if (bytes > kSmallAnswerBytes) return trip.Answer(NotSmall<coord::CommandBody>{std::move(asked.body), bytes});
+      group_.Propose(trip.question.context, std::move(asked), trip.Answerer());
     };
-    group_.Read(trip.question.context, coord::SizeQuery{trip.question.body}, weighed);
+    const std::shared_ptr<const coord::CommandBody> body(trip.question.body, &trip.question.body->body);
+    group_.Read(trip.question.context, coord::SizeQuery{body}, weighed);
   };
-  small_proposals_.Begin({std::move(context), std::make_shared<coord::CommandBody>(std::move(body))}, std::move(done),
+  small_proposals_.Begin({std::move(context), std::make_shared<coord::Command>(std::move(command))}, std::move(done),
                          ask);
 }
 

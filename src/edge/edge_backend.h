@@ -46,9 +46,10 @@ class EdgeBackend final : public coord::Backend, public Shortcuts {
 
   void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
                    std::function<void(ReadOrNot)> done) override;
-  void ProposeIfSmall(coord::RequestContext context, coord::CommandBody body,
+  void ProposeIfSmall(coord::RequestContext context, coord::Command command,
                       std::function<void(ProposedOrNot)> done) override;
 
+  bool LagsWithEvents() { return watches_.feed().Lags(); }  // asked on home's thread
   Crossing& crossing() { return crossing_; }
 
  private:
@@ -79,7 +80,7 @@ class EdgeBackend final : public coord::Backend, public Shortcuts {
   Trips<Asked<coord::Query>, Result<coord::Answer>> reads_{crossing_};
   Trips<coord::RequestContext, Status> checks_{crossing_};
   SmallReads small_reads_{crossing_};
-  Trips<Asked<std::shared_ptr<coord::CommandBody>>, ProposedOrNot> small_proposals_{crossing_};
+  Trips<Asked<std::shared_ptr<coord::Command>>, ProposedOrNot> small_proposals_{crossing_};
 };
 
 }  // namespace quorate::edge

@@ -32,7 +32,7 @@ class Shortcuts {
   // Behind a barrier, unless `serializable`. REQUIRES a RangeQuery or a TxnQuery.
   virtual void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
                            std::function<void(ReadOrNot)> done) = 0;
-  virtual void ProposeIfSmall(coord::RequestContext context, coord::CommandBody body,
+  virtual void ProposeIfSmall(coord::RequestContext context, coord::Command command,
                               std::function<void(ProposedOrNot)> done) = 0;
 };
 

@@ -7,8 +7,8 @@ namespace quorate::edge {
 namespace {
 
 constexpr std::uint64_t kEventBytes = 64;  // besides keys and values
-// Reaching a watch takes the edge about as long as sending so many bytes, and answers wait behind it.
-constexpr std::uint64_t kDeliveryBytes = 256;
+constexpr std::uint64_t kDeliveryBytes = 64;
+constexpr std::size_t kUnreachedMax = 64;  // less than a millisecond's work, with a socket for each
 // For so many watches the edge copies keys and values, or all cores would write to the same reference counts.
 constexpr std::size_t kWatchesForCopy = 16;
 
@@ -95,6 +95,7 @@ void WatchFeed::Send(Stream& stream, coord::WatchHandle watch, Revision revision
     last_mark_ = mailbox.mark();
   }
   last_->to.emplace_back(watch, &stream);
+  ++unreached_;
   stream.under_way_ += last_->bytes;
   under_way_ += last_->bytes;
 }
@@ -112,6 +113,13 @@ void WatchFeed::Deliver(Delivery& delivery) {
     stream->under_way_ -= delivery.bytes;
   }
   under_way_ -= delivery.bytes * delivery.to.size();
+  unreached_ -= delivery.to.size();
+}
+
+bool WatchFeed::Lags() {
+  if (unreached_ <= kUnreachedMax) return false;
+  ResumeWhenTaken();
+  return true;
 }
 
 // There and back, behind all that is under way.

@@ -57,6 +57,9 @@ class WatchFeed {
   void Cancel(coord::WatchHandle watch);
   void AskProgress(std::vector<coord::WatchHandle> watches, std::function<void(std::optional<Revision>)> done);
   void Resume() { group_.ResumeWatches(); }
+  // Whether the edge has yet to reach so many watches that answers would wait behind more. If so, the hub is resumed
+  // when it has.
+  bool Lags();
 
  private:
   struct Delivery;
@@ -72,6 +75,7 @@ class WatchFeed {
   Delivery* last_ = nullptr;  // good while the mailbox has last_mark_
   std::uint64_t last_mark_ = 0;
   bool resuming_ = false;
+  std::atomic<std::size_t> unreached_ = 0;
   std::atomic<std::uint64_t> under_way_ = 0;
 };
 

@@ -31,6 +31,8 @@ class Watches final : private WatchFeed::Receiver {
   void AskProgress(std::vector<coord::WatchHandle> handles, std::function<void(std::optional<Revision>)> done);
   void Resume();
 
+  WatchFeed& feed() { return feed_; }
+
  private:
   struct Sink {
     coord::WatchSink* real = nullptr;

@@ -30,6 +30,10 @@ class GroupBackend final : public coord::MachineBackend {
                SnapshotDownloads& downloads);
   // Delivers what watches are due, soon.
   void PumpWatchesBy(std::function<void()> pump) { pump_watches_ = std::move(pump); }
+  // For sinks that only pass events on to other threads: a delivery of many steps takes the next when `lag` is false.
+  // Who says true calls ResumeWatches later.
+  void PaceWatchesBy(std::function<bool()> lag) { sinks_lag_ = std::move(lag); }
+  bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
   void ResumeWatches() override { pump_watches_(); }
@@ -73,6 +77,7 @@ class GroupBackend final : public coord::MachineBackend {
   SnapshotDownloads& downloads_;
   TokenRenewals renewals_;
   std::function<void()> pump_watches_ = [] {};
+  std::function<bool()> sinks_lag_;
   bool raising_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -81,7 +81,10 @@ void Housekeeping::Publish() {
 }
 
 void Housekeeping::PumpWatches() {
-  if (backend_.machine().watches().Pump()) PumpSoon();
+  if (!delivering_ || !backend_.SinksLag()) {
+    delivering_ = backend_.machine().watches().Pump();
+    if (delivering_) PumpSoon();
+  }
   backend_.machine().locks().Pump();
 }
 

@@ -44,6 +44,7 @@ class Housekeeping {
   env::TimerId timer_ = 0;
   bool publishing_ = false;
   bool pump_posted_ = false;
+  bool delivering_ = false;  // the last step left more to do
   std::uint64_t due_in_flight_ = 0;
   std::shared_ptr<const bool> alive_;
 };

@@ -151,6 +151,11 @@ void H2ServerSession::Start(std::string_view first_bytes) {
   Run(first_bytes, &context_.metrics.bytes);
 }
 
+void H2ServerSession::Continue(nghttp2_session* moved) {
+  nghttp2_session_set_user_data(moved, this);
+  RunOn(moved, &context_.metrics.bytes);
+}
+
 nghttp2_session* H2ServerSession::MakeSession() {
   nghttp2_session* session = nullptr;
   CHECK(nghttp2_session_server_new2(&session, Callbacks::Get(), this, SessionOptions()) == 0);
@@ -211,6 +216,8 @@ void H2ServerSession::AfterFlush() {
   if (!over_total_cap()) context_.feed();  // what this socket took may be what others waited for
   if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
   if (!waiting_.empty()) AwaitRoom();
+  if (!context_.crowded || !calls_.empty() || draining_ || refusing_ || !context_.crowded()) return;
+  if (std::unique_ptr<MovingConnection> moving = Leave()) context_.move(this, std::move(moving));
 }
 
 void H2ServerSession::AwaitRoom() {

@@ -31,6 +31,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection {
   ~H2ServerSession() override;
 
   void Start(std::string_view first_bytes);
+  void Continue(nghttp2_session* moved);  // in the place of Start
   void Drain() override;
   void Abort() override;
   void AbortIfStuck(std::uint64_t since_ns) override;

@@ -30,6 +30,17 @@ struct TransportBytes {
   std::uint64_t unsent = 0;  // gauge: taken from calls, not yet by sockets
 };
 
+// A connection on its way to another reactor. What nobody has taken out of it is closed.
+struct MovingConnection {
+  MovingConnection(int socket_in, nghttp2_session* session_in) : socket(socket_in), session(session_in) {}
+  MovingConnection(const MovingConnection&) = delete;
+  MovingConnection& operator=(const MovingConnection&) = delete;
+  ~MovingConnection();
+
+  int socket;
+  nghttp2_session* session;
+};
+
 class H2Transport : public StreamEvents, public Flushable, public std::enable_shared_from_this<H2Transport> {
  public:
   ~H2Transport() override;
@@ -45,6 +56,9 @@ class H2Transport : public StreamEvents, public Flushable, public std::enable_sh
   // Takes the session that MakeSession gives, whose send-data callback appends to reactor().write_buffer(), and starts
   // reading; `first` holds bytes already read. REQUIRES that a shared_ptr owns this.
   void Run(std::string_view first, TransportBytes* bytes);
+  // From AfterFlush: this one is closed, without OnClosed, and another goes on with RunOn. Null: not now.
+  std::unique_ptr<MovingConnection> Leave();
+  void RunOn(nghttp2_session* session, TransportBytes* bytes);
   void Touch() { reactor_.QueueFlush(shared_from_this()); }  // something was submitted: flush at the end of the turn
   void Close(const std::string& why);                        // not from inside an nghttp2 callback
 

@@ -23,6 +23,7 @@ namespace {
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr std::chrono::milliseconds kStuckCheck{500};
 constexpr std::uint64_t kComplaintsEveryNs = 10'000'000'000;
+constexpr std::size_t kCrowd = 4;   // connections at the others, from which on who accepts has enough to do for them
 constexpr int kComplaintsMax = 10;  // in that time
 
 // A connection that has not said yet what it speaks.
@@ -175,29 +176,48 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     if (drained && connections.empty()) std::exchange(drained, nullptr)();
   }
 
-  void Assign(Acceptor::Protocol::socket socket, const std::shared_ptr<env::TlsContext>& tls) {
+  std::size_t AtOthers() const {
     std::size_t open = 0;
-    for (const Impl* one : *port) open += one->assigned;
-    if (open >= limits.max_connections) {
-      ++metrics.connections_refused;
-      return;  // the socket closes itself
-    }
-    if (port->size() == 1 || (tls == nullptr && assigned < limits.connections_kept)) {
-      ++assigned;
-      return Add(std::move(socket), tls.get());
-    }
+    for (const Impl* one : *port) open += one == this ? 0 : one->assigned.load();
+    return open;
+  }
+
+  // Counts a connection for the other listener that has the fewest, and calls `take` with that on its thread.
+  template <class Take>
+  void HandOver(Take take) {
     Impl* const taker = *std::min_element(port->begin() + 1, port->end(),
                                           [](const Impl* a, const Impl* b) { return a->assigned < b->assigned; });
     ++taker->assigned;
-    boost::asio::post(taker->context.reactor.context(),
-                      [taker, socket = std::move(socket), tls]() mutable { taker->Add(std::move(socket), tls.get()); });
+    boost::asio::post(taker->context.reactor.context(), [taker, take = std::move(take)]() mutable {
+      if (taker->accepting) return take(*taker);
+      --taker->assigned;
+    });
+  }
+
+  void Move(ServerConnection* from, std::unique_ptr<MovingConnection> moving) {
+    Forget(from);
+    HandOver([moving = std::move(moving)](Impl& taker) {
+      ++taker.metrics.connections_open;
+      const auto session = std::make_shared<H2ServerSession>(
+          taker.context, std::make_unique<TcpStream>(taker.context.reactor, std::exchange(moving->socket, -1)));
+      taker.connections.emplace(session.get(), session);
+      session->Continue(std::exchange(moving->session, nullptr));
+    });
+  }
+
+  void Assign(Acceptor::Protocol::socket socket, const std::shared_ptr<env::TlsContext>& tls) {
+    if (assigned + AtOthers() >= limits.max_connections) {
+      ++metrics.connections_refused;
+      return;  // the socket closes itself
+    }
+    if (port->size() == 1 || (tls == nullptr && assigned < limits.connections_kept && !context.crowded())) {
+      ++assigned;
+      return Add(std::move(socket), tls.get());
+    }
+    HandOver([socket = std::move(socket), tls](Impl& taker) mutable { taker.Add(std::move(socket), tls.get()); });
   }
 
   void Add(Acceptor::Protocol::socket socket, env::TlsContext* tls) {
-    if (!accepting) {
-      --assigned;
-      return;
-    }
     ++metrics.connections_accepted;
     ++metrics.connections_open;
     std::unique_ptr<Stream> stream = std::make_unique<TcpStream>(context.reactor, std::move(socket));
@@ -266,6 +286,10 @@ Result<std::uint16_t> Listener::Bind(const std::string& host, std::uint16_t port
 }
 
 void Listener::ShareWith(Listener& other) {
+  impl_->context.crowded = [impl = impl_.get()] { return impl->AtOthers() >= kCrowd; };
+  impl_->context.move = [impl = impl_.get()](ServerConnection* from, auto moving) {
+    impl->Move(from, std::move(moving));
+  };
   impl_->port->push_back(other.impl_.get());
   other.impl_->port = impl_->port;
   other.impl_->context.held.Join(impl_->context.held);
@@ -323,7 +347,6 @@ void ServerMetrics::Add(const ServerMetrics& other) {
     MethodMetrics& method = methods[path];
     method.started += theirs.started;
     for (std::size_t code = 0; code < method.ended.size(); ++code) method.ended[code] += theirs.ended[code];
-    method.times.Add(theirs.times);
   }
 }
 

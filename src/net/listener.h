@@ -81,7 +81,7 @@ struct ServerMetrics {
   TransportBytes bytes;
   std::uint64_t held_bytes() const { return output_bytes + bytes.unsent; }
   std::map<std::string, MethodMetrics, std::less<>> methods;  // that exist, by path
-  void Add(const ServerMetrics& other);
+  void Add(const ServerMetrics& other);                       // all but the methods' times
   // Of a method that exists; the place stays.
   MethodMetrics& MethodOf(std::string_view path) {
     const auto found = methods.find(path);
@@ -111,6 +111,9 @@ struct ServerContext {
   std::function<void(ServerConnection*)> forget;           // the connection is closed
   std::function<void(const std::string& who, const std::string& why)> complain;      // into the log, not too often
   std::function<void(ServerConnection*, std::shared_ptr<ServerConnection>)> become;  // the first is now the second
+  // Of a listener that accepts for others: whether its connections should go to them, and one that does.
+  std::function<bool()> crowded = nullptr;
+  std::function<void(ServerConnection*, std::unique_ptr<MovingConnection>)> move = nullptr;
   SharedSum held = {};
   SharedSum unfinished = {};
 
@@ -134,6 +137,7 @@ class Listener {
   Result<std::uint16_t> Bind(const std::string& host, std::uint16_t port,
                              std::shared_ptr<env::TlsContext> tls = nullptr);
   // `other`, of another reactor, takes connections that this one accepts: each goes to who has the fewest, for good.
+  // This one keeps connections_kept while the others have few; then those of HTTP/2 follow when no call is open.
   // Before that reactor runs; no reactor of the port runs any more when the first of its listeners is destroyed. Each
   // is drained and closed by itself.
   void ShareWith(Listener& other);

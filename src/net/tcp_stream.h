@@ -18,6 +18,7 @@ class TcpStream final : public Stream, private Readiness::Socket {
   // Takes a connected socket; switches Nagle off and keepalive on (a peer that vanished is noticed after about two
   // minutes).
   TcpStream(Reactor& reactor, boost::asio::generic::stream_protocol::socket socket);
+  TcpStream(Reactor& reactor, int released);  // by another
   ~TcpStream() override { Close(); }
 
   IoResult Read(std::span<char> into) override;
@@ -25,6 +26,7 @@ class TcpStream final : public Stream, private Readiness::Socket {
   void WaitReadable(std::shared_ptr<StreamEvents> events) override;
   void WaitWritable(std::shared_ptr<StreamEvents> events) override;
   void Close() override;
+  int Release() override;
   bool EndWrites() override;
   std::string peer() const override;
   int socket() const override { return fd_; }

@@ -449,6 +449,7 @@ class Node {
     metered_.emplace(host_->backend(), clock_, meter_);
     frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
     reactors_.emplace(*metered_, executor_, etcd_.get());
+    host_->backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
     recovery_.emplace(RecoveryReport::From(machine()));
     admin_ = std::make_unique<Admin>(
         Sources(),

@@ -70,6 +70,22 @@ def status_metrics_and_log_speak_of_all_reactors():
         assert "reactors for clients beside the home thread: 3" in member.log_text()
 
 
+def a_lone_connection_leaves_home_when_others_come():
+    with Cluster(1, flags=FLAGS) as cluster:
+        member = cluster.members[0]
+        wait_for("former connections to be closed", lambda: spread(member) == [0, 0, 0, 0])
+        load = bench(member, "put --conns 1 --seconds 600")
+        try:
+            wait_for("the load at home", lambda: member.metric("quorate_revision") > 10 and spread(member) == [1, 0, 0, 0])
+            others = [connect(member) for _ in range(4)]
+            wait_for("it to move", lambda: spread(member) == [0, 2, 2, 1])
+            revision = int(call(others[0], "kv/range", key=KEY)["header"]["revision"])
+            wait_for("it to go on", lambda: member.metric("quorate_revision") > revision + 10)
+        finally:
+            load.kill()
+            load.wait()
+
+
 def users_are_asked_for_on_all_reactors_at_once():
     with Cluster(1, flags=FLAGS) as cluster:
         home, *edges = on_every_reactor(cluster.members[0])
@@ -174,5 +190,5 @@ def sigterm_under_load_hands_over_and_closes_every_connection():
 
 if __name__ == "__main__":
     run([status_metrics_and_log_speak_of_all_reactors, users_are_asked_for_on_all_reactors_at_once, the_limit_of_connections_is_that_of_all_reactors,
-         answers_that_nobody_takes_are_bounded_over_all_reactors, connections_that_come_and_go_leave_nothing,
+         answers_that_nobody_takes_are_bounded_over_all_reactors, connections_that_come_and_go_leave_nothing, a_lone_connection_leaves_home_when_others_come,
          tls_is_the_edges_work_and_all_take_a_new_certificate, sigterm_under_load_hands_over_and_closes_every_connection])

@@ -25,7 +25,9 @@ struct Served {
   explicit Served(bool on_edge, edge::Intake intake = {})
       : edge(group, home, here, std::move(intake)),
         frontend(on_edge ? static_cast<coord::Backend&>(edge.backend) : group, on_edge ? here : home, random,
-                 on_edge ? edge.With({}) : Options()) {}
+                 on_edge ? edge.With({}) : Options()) {
+    group.machine().watches().SetWake([this] { group.ResumeWatches(); });
+  }
   ~Served() {
     for (Client& client : clients) client.handler->OnDone();
     Settle();
@@ -213,6 +215,18 @@ TEST(OnAnEdgeTest, EventsForAnEdgeThatStandsStillStayAtHome) {
   etcdserverpb::WatchResponse last;
   ASSERT_TRUE(last.ParseFromString(stream.sent.back()));
   EXPECT_EQ(last.header().revision(), 6);
+}
+
+TEST(OnAnEdgeTest, AnEdgeLagsUntilItHasReachedItsWatches) {
+  Served served(true);
+  for (int i = 0; i < 100; ++i) served.Watch("k");
+  served.Put("k", 1);
+  served.here.RunReady();
+  served.home.RunReady();
+  EXPECT_TRUE(served.edge.backend.LagsWithEvents());
+  served.Settle();
+  EXPECT_FALSE(served.edge.backend.LagsWithEvents());
+  for (std::size_t i = 0; i < 100; ++i) EXPECT_EQ(served.clients[i].call.sent.size(), 2u);
 }
 
 TEST(OnAnEdgeTest, WhatHomeHasNotTakenStopsTheReadingAndWhatItHasNotAnsweredDoesNot) {

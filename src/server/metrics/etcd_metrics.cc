@@ -161,8 +161,8 @@ std::string LabelsOf(const std::string& path) {
   return labels.append("\"");
 }
 
-void AddCalls(const net::ServerMetrics& metrics, Exposition* out) {
-  std::map<std::string, net::MethodMetrics, std::less<>> methods = metrics.methods;
+void AddCalls(const Reactors& reactors, Exposition* out) {
+  std::map<std::string, net::MethodMetrics, std::less<>> methods = reactors.Total().methods;
   for (std::string& path : frontend::etcd::EtcdFrontend::Methods()) methods.try_emplace(std::move(path));
   out->Head("grpc_server_started_total", "Calls begun.", "counter");
   for (const auto& [path, method] : methods) {
@@ -179,9 +179,11 @@ void AddCalls(const net::ServerMetrics& metrics, Exposition* out) {
     }
   }
   out->Head("grpc_server_handling_seconds", "How long the calls took that have ended.", "histogram");
-  for (const auto& [path, method] : methods) {
-    if (method.started > 0) out->Samples("grpc_server_handling_seconds", LabelsOf(path), method.times);
+  std::map<std::string, std::vector<TimeHistogram>> times;
+  for (const Reactors::Thread& thread : reactors.threads()) {
+    for (const auto& [path, method] : thread.counted.methods) times[path].push_back(method.times);
   }
+  for (const auto& [path, parts] : times) out->SamplesOfAll("grpc_server_handling_seconds", LabelsOf(path), parts);
   const net::MethodMetrics& watch = methods["/etcdserverpb.Watch/Watch"];
   const std::uint64_t open = watch.started - std::accumulate(watch.ended.begin(), watch.ended.end(), std::uint64_t{0});
   out->Gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches.", static_cast<double>(open));
@@ -216,7 +218,7 @@ void AddEtcdMetrics(const MetricsSources& sources, Exposition* out) {
   AddKeyspace(sources, out);
   AddDiskAndNetwork(sources, out);
   AddPeers(sources, out);
-  AddCalls(sources.reactors.Total(), out);
+  AddCalls(sources.reactors, out);
   AddProcess(out);
 }
 

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -41,15 +42,22 @@ class Exposition {
     text_.append(" ").append(Number(value)).append("\n");
   }
   void Samples(std::string_view name, const std::string& labels, const TimeHistogram& times) {
+    SamplesOfAll(name, labels, {&times, 1});
+  }
+  // As one. REQUIRES one at least, and the same bounds.
+  void SamplesOfAll(std::string_view name, const std::string& labels, std::span<const TimeHistogram> parts) {
+    const TimeHistogram& times = parts.front();
+    double seconds = 0;
+    for (const TimeHistogram& part : parts) seconds += part.sum_seconds();
     const std::string bucket = std::string(name) + "_bucket";
     const std::string before = std::string(labels).append(labels.empty() ? "le=\"" : ",le=\"");
     std::uint64_t total = 0;
     for (std::size_t i = 0; i < times.counts().size(); ++i) {
-      total += times.counts()[i];
+      for (const TimeHistogram& part : parts) total += part.counts()[i];
       const std::string bound = i < times.bounds().size() ? Number(times.bounds()[i]) : "+Inf";
       Sample(bucket, std::string(before).append(bound).append("\""), static_cast<double>(total));
     }
-    Sample(std::string(name) + "_sum", labels, times.sum_seconds());
+    Sample(std::string(name) + "_sum", labels, seconds);
     Sample(std::string(name) + "_count", labels, static_cast<double>(total));
   }
   std::string Take() { return std::move(text_); }

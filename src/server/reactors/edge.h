@@ -27,6 +27,7 @@ class Edge final : private net::HttpService {
   std::thread::native_handle_type Start(const std::string& name);
   // What home has answered goes to the sockets, the connections are closed, the thread ends. Waits for that.
   void Stop();
+  bool LagsWithEvents() { return backend_.LagsWithEvents(); }
   // `done` is called on home's thread.
   void Count(std::function<void(const net::ServerMetrics&)> done);
 

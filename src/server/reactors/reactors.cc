@@ -54,6 +54,10 @@ void Reactors::Stop() {
   edges_.clear();
 }
 
+bool Reactors::LagWithEvents() {
+  return std::ranges::any_of(edges_, [](const auto& edge) { return edge->LagsWithEvents(); });
+}
+
 void Reactors::Look(std::uint64_t now_ns) {
   Publish();
   if (now_ns < looked_ns_ + kLookEveryNs) return;

@@ -41,6 +41,7 @@ class Reactors {
   void Publish() {
     if (!edges_.empty()) home_.Publish();
   }
+  bool LagWithEvents();             // any edge (edge/watch_feed.h)
   void Look(std::uint64_t now_ns);  // several times a second
 
   // Asks every reactor for its numbers; without edges `done` is called from inside.

@@ -45,11 +45,13 @@ TEST_F(SnapshotCallTest, TheFileArrivesInBlobs) {
 
 TEST_F(SnapshotCallTest, ClientsGetEtcdsFormatUnlessTheyAskForOurs) {
   handler_->OnMessage("");
+  executor_.RunReady();
   EXPECT_EQ(backend_.snapshot_format, coord::SnapshotFormat::kEtcd);
   FakeCall ours;
   ours.headers["quorate-snapshot"] = "1";
   const std::unique_ptr<net::CallHandler> handler = frontend_.Open("/etcdserverpb.Maintenance/Snapshot", ours);
   handler->OnMessage("");
+  executor_.RunReady();
   EXPECT_EQ(backend_.snapshot_format, coord::SnapshotFormat::kOurs);
   handler->OnDone();
 }
@@ -77,6 +79,7 @@ TEST_F(SnapshotCallTest, AClientThatLeavesEndsIt) {
 TEST_F(SnapshotCallTest, AStateThatCannotBeCopiedIsSaidSo) {
   backend_.refuse_with = Status::Unavailable("this member is loading a snapshot itself");
   handler_->OnMessage("");
+  executor_.RunReady();
   ASSERT_TRUE(call_.finished.has_value());
   EXPECT_EQ(call_.finished->code(), StatusCode::kUnavailable);
 }

@@ -147,6 +147,7 @@ TEST_F(GatewayTest, WatchesAreLinesOfResults) {
   EXPECT_EQ(watch.lines(), 3);
   EXPECT_EQ(backend_.machine().watches().size(), 1u);
   watch.End();
+  executor_.RunReady();
   EXPECT_EQ(backend_.machine().watches().size(), 0u) << "a client that goes away takes its watches along";
 }
 
@@ -171,6 +172,7 @@ TEST_F(GatewayTest, ABodyThatGoesOnIsReadLineByLine) {
   EXPECT_EQ(watch.lines(), 3);
   EXPECT_FALSE(watch.exchange.ended);
   watch.End();
+  executor_.RunReady();
   EXPECT_EQ(backend_.machine().watches().size(), 0u);
 
   OpenRequest put;

@@ -71,7 +71,9 @@ template <class Answer>
 void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Answer answer) {
   if (!coord::ReadsValues(body)) return ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
   if (edge::Shortcuts* shortcuts = wiring_.options.shortcuts) {
-    return shortcuts->ProposeIfSmall(reply.context(), std::move(body), [this, reply, answer](auto told) {
+    coord::Command command{.envelope = {}, .body = std::move(body)};
+    if (!reply.ShowFences(&command.envelope)) return;
+    return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto told) {
       if (!reply.live()) return;
       if (auto* large = std::get_if<edge::NotSmall<coord::CommandBody>>(&told)) {
         return ProposeWithRoom(wiring_.backend, std::move(large->request), large->bytes, reply, answer);

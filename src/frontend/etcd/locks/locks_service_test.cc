@@ -114,7 +114,7 @@ TEST_F(LocksServiceTest, WhoLeavesIsWithdrawnUnlessItCanAskAgain) {
 TEST_F(LocksServiceTest, AMemberWithoutLeaderSendsWaitersAwayAndClearsUpLater) {
   Ask("Acquire", WithLease(1));
   const auto waiter = Ask("Acquire", WithLease(0));
-  backend_.view().leader = {};
+  backend_.view()->leader = {};
   backend_.refuse_with = Status::Unavailable("cut off");
   Pass(5);
   EXPECT_EQ(waiter->call.finished, NoLeader());

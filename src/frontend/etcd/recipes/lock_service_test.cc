@@ -304,6 +304,7 @@ TEST_F(LockServiceTest, ObserversSeeEveryLeaderAndWhatItProclaims) {
   EXPECT_EQ(values, (std::vector<std::string>{"one", "uno", "two"}));
   EXPECT_TRUE(observer->waits());
   observer->Go();
+  executor_.RunReady();
   EXPECT_EQ(backend_.machine().watches().size(), 0u);
 }
 

@@ -65,10 +65,9 @@ bool WatchStream::Serve(std::string_view message) {
   const bool whole = request.ParseFromArray(message.data(), static_cast<int>(message.size()));
   const std::int64_t wanted_id = request.create_request().watch_id();
   // A watch that is in a new one's way may yet be refused.
-  const bool independent = whole && request.has_create_request() &&
-                           !watches_.contains(wanted_id == 0 ? next_id_ : wanted_id) &&
-                           watches_.size() < wiring_.options.watches_per_stream;
-  if (asked_ > 0 && !independent) return false;
+  const bool has_place = request.has_create_request() && !watches_.contains(wanted_id == 0 ? next_id_ : wanted_id) &&
+                         watches_.size() < wiring_.options.watches_per_stream;
+  if (asked_ > 0 && !(whole && (has_place || request.has_progress_request()))) return false;
   if (!whole) {
     End(MalformedRequest(request.GetTypeName()));
   } else if (request.has_create_request()) {
