@@ -175,7 +175,8 @@ def main() -> None:
         for part in arguments.parts or PARTS:
             head, *rows = PARTS[part](bench)
             text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/cores.py {part} --rounds {bench.rounds} --seconds "
-                    f"{bench.seconds:g}`. {servers.machine()}.\n\n" + "\n".join(f"| {' | '.join(cells)} |" for cells in [head, ["---"] * len(head), *rows]))
+                    f"{bench.seconds:g}`. {servers.machine()}.\n\n"
+                    + "\n".join(f"| {' | '.join(cells)} |" for cells in [head, ["---"] * len(head), *rows]))
             print(text)
             if bench.writes:
                 servers.write_section(f"<!-- {part}: written by bench/cores.py -->", f"<!-- end of {part} -->", text)

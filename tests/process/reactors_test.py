@@ -190,5 +190,6 @@ def sigterm_under_load_hands_over_and_closes_every_connection():
 
 if __name__ == "__main__":
     run([status_metrics_and_log_speak_of_all_reactors, users_are_asked_for_on_all_reactors_at_once, the_limit_of_connections_is_that_of_all_reactors,
-         answers_that_nobody_takes_are_bounded_over_all_reactors, connections_that_come_and_go_leave_nothing, a_lone_connection_leaves_home_when_others_come,
+         answers_that_nobody_takes_are_bounded_over_all_reactors, connections_that_come_and_go_leave_nothing,
+         a_lone_connection_leaves_home_when_others_come,
          tls_is_the_edges_work_and_all_take_a_new_certificate, sigterm_under_load_hands_over_and_closes_every_connection])
