@@ -59,6 +59,7 @@ bench: build packages-peers packages-zookeeper
 	@tools/run-bench
 	@bench/protocols.py
 	@bench/locks.py
+	@bench/cores.py
 
 fuzz: packages-build packages-fuzz
 	@tools/fuzz $(if $(FUZZ_SECONDS),--seconds $(FUZZ_SECONDS))

@@ -151,6 +151,11 @@ void H2ServerSession::Start(std::string_view first_bytes) {
   Run(first_bytes, &context_.metrics.bytes);
 }
 
+void H2ServerSession::Continue(nghttp2_session* moved) {
+  nghttp2_session_set_user_data(moved, this);
+  RunOn(moved, &context_.metrics.bytes);
+}
+
 nghttp2_session* H2ServerSession::MakeSession() {
   nghttp2_session* session = nullptr;
   CHECK(nghttp2_session_server_new2(&session, Callbacks::Get(), this, SessionOptions()) == 0);
@@ -209,8 +214,19 @@ void H2ServerSession::AfterFlush() {
     }
   }
   if (!over_total_cap()) context_.feed();  // what this socket took may be what others waited for
-  if (!waiting_.empty() && over_total_cap()) Starve();
-  if (waiting_.empty() || output_bytes_ + unsent_bytes() > output_cap() / 2) return;
+  if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
+  if (!waiting_.empty()) AwaitRoom();
+  if (!context_.crowded || !calls_.empty() || draining_ || refusing_ || !context_.crowded()) return;
+  if (std::unique_ptr<MovingConnection> moving = Leave()) context_.move(this, std::move(moving));
+}
+
+void H2ServerSession::AwaitRoom() {
+  if (over_total_cap()) return Starve();
+  // Another reactor has made room since they looked. With more than this, the connection's own flushes come.
+  if (output_bytes_ + unsent_bytes() <= context_.limits.connection_output_bytes / 2) Touch();
+}
+
+void H2ServerSession::ResumeWaiting() {
   bool resumed = false;
   std::vector<std::int32_t> waiting = std::exchange(waiting_, {});
   std::erase_if(waiting, [&](std::int32_t id) {
@@ -228,6 +244,7 @@ void H2ServerSession::AfterFlush() {
 void H2ServerSession::AddUnfinished(std::size_t before, std::size_t now) {
   unfinished_bytes_ += now - before;  // modulo 2^64: it may be less
   context_.metrics.unfinished_bytes += now - before;
+  if (now != before) context_.OverTotalUnfinished();
 }
 
 void H2ServerSession::AddOutput(std::size_t bytes) {
@@ -237,6 +254,7 @@ void H2ServerSession::AddOutput(std::size_t bytes) {
   }
   output_bytes_ += bytes;
   context_.metrics.output_bytes += bytes;
+  context_.OverTotalOutput();
 }
 
 void H2ServerSession::TakeOutput(std::size_t bytes) {
@@ -249,7 +267,7 @@ void H2ServerSession::TakeOutput(std::size_t bytes) {
   const bool over = over_total_cap();
   output_bytes_ -= bytes;
   context_.metrics.output_bytes -= bytes;
-  if (over && !over_total_cap()) context_.feed();
+  if (!over_total_cap() && over) context_.feed();
 }
 
 void H2ServerSession::Starve() {

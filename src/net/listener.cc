@@ -1,6 +1,8 @@
 #include "net/listener.h"
 
+#include <algorithm>
 #include <array>
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <set>
@@ -21,6 +23,7 @@ namespace {
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr std::chrono::milliseconds kStuckCheck{500};
 constexpr std::uint64_t kComplaintsEveryNs = 10'000'000'000;
+constexpr std::size_t kCrowd = 4;   // connections at the others, from which on who accepts has enough to do for them
 constexpr int kComplaintsMax = 10;  // in that time
 
 // A connection that has not said yet what it speaks.
@@ -128,6 +131,8 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
 
   void Forget(ServerConnection* gone) {
     --metrics.connections_open;
+    --assigned;
+    context.OverTotalOutput();
     // Its destruction waits for the end of the turn: it is usually running.
     const auto found = connections.find(gone);
     if (found == connections.end()) return;
@@ -150,10 +155,17 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     stuck_check.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
       if (error) return;
       self->checking = false;
-      const std::uint64_t since = Reactor::NowNs() - self->limits.stuck_after_ns;
-      self->ForEach([since](ServerConnection& connection) { connection.AbortIfStuck(since); });
+      self->AbortStuck();
+      for (Impl* other : *self->port) {
+        if (other != self.get()) boost::asio::post(other->context.reactor.context(), [other] { other->AbortStuck(); });
+      }
       self->FeedStarved();  // who still finds no room starves again
     });
+  }
+
+  void AbortStuck() {
+    const std::uint64_t since = Reactor::NowNs() - limits.stuck_after_ns;
+    ForEach([since](ServerConnection& connection) { connection.AbortIfStuck(since); });
   }
 
   void FeedStarved() {
@@ -164,11 +176,48 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     if (drained && connections.empty()) std::exchange(drained, nullptr)();
   }
 
-  void Add(Acceptor::Protocol::socket socket, env::TlsContext* tls) {
-    if (connections.size() >= limits.max_connections) {
+  std::size_t AtOthers() const {
+    std::size_t open = 0;
+    for (const Impl* one : *port) open += one == this ? 0 : one->assigned.load();
+    return open;
+  }
+
+  // Counts a connection for the other listener that has the fewest, and calls `take` with that on its thread.
+  template <class Take>
+  void HandOver(Take take) {
+    Impl* const taker = *std::min_element(port->begin() + 1, port->end(),
+                                          [](const Impl* a, const Impl* b) { return a->assigned < b->assigned; });
+    ++taker->assigned;
+    boost::asio::post(taker->context.reactor.context(), [taker, take = std::move(take)]() mutable {
+      if (taker->accepting) return take(*taker);
+      --taker->assigned;
+    });
+  }
+
+  void Move(ServerConnection* from, std::unique_ptr<MovingConnection> moving) {
+    Forget(from);
+    HandOver([moving = std::move(moving)](Impl& taker) {
+      ++taker.metrics.connections_open;
+      const auto session = std::make_shared<H2ServerSession>(
+          taker.context, std::make_unique<TcpStream>(taker.context.reactor, std::exchange(moving->socket, -1)));
+      taker.connections.emplace(session.get(), session);
+      session->Continue(std::exchange(moving->session, nullptr));
+    });
+  }
+
+  void Assign(Acceptor::Protocol::socket socket, const std::shared_ptr<env::TlsContext>& tls) {
+    if (assigned + AtOthers() >= limits.max_connections) {
       ++metrics.connections_refused;
       return;  // the socket closes itself
     }
+    if (port->size() == 1 || (tls == nullptr && assigned < limits.connections_kept && !context.crowded())) {
+      ++assigned;
+      return Add(std::move(socket), tls.get());
+    }
+    HandOver([socket = std::move(socket), tls](Impl& taker) mutable { taker.Add(std::move(socket), tls.get()); });
+  }
+
+  void Add(Acceptor::Protocol::socket socket, env::TlsContext* tls) {
     ++metrics.connections_accepted;
     ++metrics.connections_open;
     std::unique_ptr<Stream> stream = std::make_unique<TcpStream>(context.reactor, std::move(socket));
@@ -179,6 +228,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   }
 
   void StopAccepting() {
+    accepting = false;
     for (const auto& acceptor : acceptors) acceptor->Close();
   }
 
@@ -197,7 +247,11 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     for (const auto& connection : all) act(*connection);
   }
 
-  const ServerLimits limits;
+  ServerLimits limits;
+  // All listeners of the port; the first accepts.
+  std::shared_ptr<std::vector<Impl*>> port = std::make_shared<std::vector<Impl*>>(1, this);
+  std::atomic<std::size_t> assigned = 0;  // its connections, with those on their way to it
+  bool accepting = true;
   ServerMetrics metrics;
   std::vector<std::shared_ptr<Acceptor>> acceptors;
   boost::asio::steady_timer stuck_check;
@@ -224,14 +278,31 @@ Result<std::uint16_t> Listener::Bind(const std::string& host, std::uint16_t port
   Impl* const impl = impl_.get();  // which closes it
   const auto acceptor = std::make_shared<Acceptor>(
       impl_->context.reactor.context(),
-      [impl, tls = std::move(tls)](Acceptor::Protocol::socket socket) { impl->Add(std::move(socket), tls.get()); });
+      [impl, tls = std::move(tls)](Acceptor::Protocol::socket socket) { impl->Assign(std::move(socket), tls); });
   impl_->acceptors.push_back(acceptor);
   Result<std::uint16_t> bound = acceptor->Bind(host, port);
   if (!bound.ok()) impl_->StopAccepting();
   return bound;
 }
 
+void Listener::ShareWith(Listener& other) {
+  impl_->context.crowded = [impl = impl_.get()] { return impl->AtOthers() >= kCrowd; };
+  impl_->context.move = [impl = impl_.get()](ServerConnection* from, auto moving) {
+    impl->Move(from, std::move(moving));
+  };
+  impl_->port->push_back(other.impl_.get());
+  other.impl_->port = impl_->port;
+  other.impl_->context.held.Join(impl_->context.held);
+  other.impl_->context.unfinished.Join(impl_->context.unfinished);
+  // Connections are spread evenly, so this limit can be.
+  const std::size_t takers = impl_->port->size() - 1;
+  for (std::size_t i = 1; i <= takers; ++i) {
+    (*impl_->port)[i]->limits.connections_awake = impl_->limits.connections_awake / takers;
+  }
+}
+
 void Listener::Accept() {
+  impl_->accepting = true;
   for (const auto& acceptor : impl_->acceptors) acceptor->Accept();
 }
 
@@ -255,6 +326,28 @@ void Listener::Close() {
 
 const ServerMetrics& Listener::metrics() const {
   return impl_->metrics;
+}
+
+const ServerLimits& Listener::limits() const {
+  return impl_->limits;
+}
+
+void ServerMetrics::Add(const ServerMetrics& other) {
+  using M = ServerMetrics;
+  for (const auto number :
+       {&M::connections_accepted, &M::connections_refused, &M::connections_open, &M::calls_opened, &M::calls_open,
+        &M::http1_requests, &M::protocol_errors, &M::tls_failures, &M::deadlines_exceeded, &M::pings_refused,
+        &M::stuck_closed, &M::output_over_cap, &M::unfinished_bytes, &M::output_bytes}) {
+    this->*number += other.*number;
+  }
+  bytes.received += other.bytes.received;
+  bytes.sent += other.bytes.sent;
+  bytes.unsent += other.bytes.unsent;
+  for (const auto& [path, theirs] : other.methods) {
+    MethodMetrics& method = methods[path];
+    method.started += theirs.started;
+    for (std::size_t code = 0; code < method.ended.size(); ++code) method.ended[code] += theirs.ended[code];
+  }
 }
 
 }  // namespace quorate::net
