@@ -138,6 +138,7 @@ void AddDiskAndNetwork(const MetricsSources& sources, Exposition* out) {
   const env::TcpTransportCounters peers = sources.transport.counters();
   numbers.Counter("etcd_network_peer_sent_bytes_total", "Bytes to other members.", peers.bytes_sent);
   numbers.Counter("etcd_network_peer_received_bytes_total", "Bytes from other members.", peers.bytes_received);
+  if (!sources.reactors.has_port()) return;
   const net::TransportBytes clients = sources.reactors.Total().bytes;
   numbers.Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes to clients.", clients.sent);
   numbers.Counter("etcd_network_client_grpc_received_bytes_total", "Bytes from clients.", clients.received);
@@ -218,7 +219,7 @@ void AddEtcdMetrics(const MetricsSources& sources, Exposition* out) {
   AddKeyspace(sources, out);
   AddDiskAndNetwork(sources, out);
   AddPeers(sources, out);
-  AddCalls(sources.reactors, out);
+  if (sources.reactors.has_port()) AddCalls(sources.reactors, out);
   AddProcess(out);
 }
 

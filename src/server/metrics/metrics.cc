@@ -167,7 +167,7 @@ std::string RenderMetrics(const MetricsSources& sources) {
   AddLog(sources.log.stats(), &exposition);
   AddMachine(sources.machine, &exposition);
   AddKeyspace(sources.machine.stats(), &exposition);
-  AddListener(sources.reactors.Total(), &exposition);
+  if (sources.reactors.has_port()) AddListener(sources.reactors.Total(), &exposition);
   AddReactors(sources.reactors.threads(), &exposition);
   AddProcess(&exposition);
   sources.recovery.AddMetrics(&exposition);

@@ -46,6 +46,7 @@ class Reactors {
 
   // Asks every reactor for its numbers; without edges `done` is called from inside.
   void Count(std::function<void()> done);
+  bool has_port() const { return port_ != nullptr; }
   const std::vector<Thread>& threads() const { return threads_; }
   net::ServerMetrics Total() const;  // as of the last Count
 

@@ -73,9 +73,10 @@ struct ReportsTest : testing::Test {
     log_options.identity = {ClusterId(7), kSelf, consensus::Protocol::kRaft};
     log = wal::Log::Open(disk, member.executor, std::move(log_options)).value();
   }
-  std::string Numbers(const net::Listener* clients) {
+  std::string Numbers(net::Listener* clients) {
+    const Reactors reactors(member.backend, member.executor, clients);
     return RenderMetrics({kSelf, member.group, *transport, *log, *member.machine, host::kQuota, [] { return 1; }, times,
-                          frontend, recovery, clients});
+                          frontend, recovery, reactors});
   }
 
   host::TestMember member;
@@ -96,7 +97,7 @@ TEST_F(ReportsTest, WithoutAPortForClientsThereAreAllNumbersButThePorts) {
   EXPECT_THAT(alone, HasSubstr("\nprocess_open_fds "));
   EXPECT_THAT(alone, Not(HasSubstr("quorate_etcd_connections")));
   net::Reactor reactor(loop.context());
-  const net::Listener clients(reactor, {}, &frontend, &frontend);
+  net::Listener clients(reactor, {}, &frontend, &frontend);
   const std::string all = Numbers(&clients);
   EXPECT_THAT(all, HasSubstr("\nquorate_etcd_connections 0\n"));
   std::istringstream names(kNumbers);
