@@ -166,7 +166,7 @@ class Decoder {
  public:
   explicit Decoder(const Bytes& memory) : in_(memory), size_(memory.size()) {}
 
-  Result<Command> Run() {
+  Status Run(Command& command) {
     const std::uint8_t version = in_.Get8();
     if (!in_.ok()) return Status::DataLoss("command: empty");
     if (version < kFormatVersion || version > kFormatVersionOfFields) {
@@ -174,8 +174,6 @@ class Decoder {
                                                     " is unknown to this build, which knows " +
                                                     std::to_string(kFormatVersionOfFields));
     }
-    Result<Command> decoded{Command()};  // filled where it is returned: every command passes here
-    Command& command = *decoded;
     if (version == kFormatVersionOfFields) {
       HeadOfFields(&command.envelope);
     } else {
@@ -190,7 +188,7 @@ class Decoder {
       kDecoders[kind](&in_, &command.body);
     }
     if (!in_.Done()) return Status::DataLoss("command: malformed, of " + std::to_string(size_) + " bytes");
-    return decoded;
+    return {};
   }
 
  private:
@@ -298,7 +296,9 @@ std::string EncodeCommand(const Command& command, std::uint32_t level) {
 }
 
 Result<Command> DecodeCommand(const Bytes& encoded) {
-  return Decoder(encoded).Run();
+  Result<Command> decoded{Command()};  // one return, so that it is filled in its place: every command passes here
+  if (Status read = Decoder(encoded).Run(*decoded); !read.ok()) decoded = std::move(read);
+  return decoded;
 }
 
 void StampCommand(std::string& encoded, std::uint64_t cluster_time_ns, std::int64_t wall_time_ns,

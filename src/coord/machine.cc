@@ -124,14 +124,18 @@ class GroupMachine final : public Machine {
               int attempts, std::function<void(Result<Response>)> done);
   // As DecodeCommand; a feature level that this build does not know is of a newer one, too.
   Result<Command> Understand(const Bytes& encoded) const;
+  const Result<Command>& CommandOf(const consensus::Entry& entry);
   void Need(const CommandBody& body, store::ReadSet* reads) const;
   void Flip(LogIndex last, std::function<void(Status)> done);
   void Replace(std::unique_ptr<State> state, LogIndex last);
 
   // The entry that comes next, once it was looked at.
   struct Prepared {
+    Prepared(const GroupMachine& machine, const consensus::Entry& entry)
+        : index(entry.index), command(machine.Understand(entry.payload)) {}
+
     LogIndex index;
-    std::optional<Result<Command>> command;
+    Result<Command> command;
     std::shared_ptr<store::ReadSet> reads;
     int attempts = 0;
   };
@@ -143,7 +147,7 @@ class GroupMachine final : public Machine {
   LockReader locks_;
   Expiry expiry_;
   LockChores lock_chores_;
-  Prepared prepared_;
+  std::optional<Prepared> prepared_;
   Status halted_;
   bool overtaken_ = false;            // the engine has another state than state_
   std::uint64_t changes_before_ = 0;  // of the member tables of earlier states
@@ -161,12 +165,7 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, std::function<void()> 
     return false;
   }
   if (entry.kind != consensus::EntryKind::kCommand) return true;
-  if (prepared_.index != entry.index) {
-    prepared_ = {};
-    prepared_.index = entry.index;
-    prepared_.command.emplace(Understand(entry.payload));
-  }
-  const Result<Command>& command = *prepared_.command;
+  const Result<Command>& command = CommandOf(entry);
   if (!command.ok()) {
     if (command.status().code() != StatusCode::kUnimplemented) return true;
     halted_ = {StatusCode::kUnimplemented, "entry " + std::to_string(entry.index.value) + " of the log cannot be " +
@@ -174,23 +173,23 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, std::function<void()> 
     return false;
   }
   store::ReadSet first;
-  store::ReadSet* reads = prepared_.reads != nullptr ? prepared_.reads.get() : &first;
+  store::ReadSet* reads = prepared_->reads != nullptr ? prepared_->reads.get() : &first;
   Need(command->body, reads);
   if (reads->missing.empty()) {
-    if (!first.loaded.empty()) prepared_.reads = std::make_shared<store::ReadSet>(std::move(first));
-    timeline().Pin(prepared_.reads);
+    if (!first.loaded.empty()) prepared_->reads = std::make_shared<store::ReadSet>(std::move(first));
+    timeline().Pin(prepared_->reads);
     return true;
   }
-  if (++prepared_.attempts == kReadAttemptsMax) {
+  if (++prepared_->attempts == kReadAttemptsMax) {
     halted_ = Status::DataLoss("entry " + std::to_string(entry.index.value) + " reads records that are not there");
     return false;
   }
-  if (prepared_.reads == nullptr) prepared_.reads = std::make_shared<store::ReadSet>(std::move(first));
-  timeline().Load(prepared_.reads,
+  if (prepared_->reads == nullptr) prepared_->reads = std::make_shared<store::ReadSet>(std::move(first));
+  timeline().Load(prepared_->reads,
                   [this, ready = std::move(ready), alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
                     if (alive.expired()) return;
                     if (status.ok()) return ready();
-                    prepared_.attempts = 0;  // the disk failed, the index did not
+                    if (prepared_) prepared_->attempts = 0;  // the disk failed, the index did not
                     engine_.executor().After(kRetryNs, [ready, alive] {
                       if (!alive.expired()) ready();
                     });
@@ -198,11 +197,17 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, std::function<void()> 
   return false;
 }
 
+const Result<Command>& GroupMachine::CommandOf(const consensus::Entry& entry) {
+  if (!prepared_ || prepared_->index != entry.index) prepared_.emplace(*this, entry);
+  return prepared_->command;
+}
+
 Result<Command> GroupMachine::Understand(const Bytes& encoded) const {
   Result<Command> command = DecodeCommand(encoded);
   if (!command.ok()) return command;
   const auto* raise = std::get_if<RaiseFeatureLevel>(&command->body);
-  if (raise != nullptr) RETURN_IF_ERROR(FeatureLevel::CheckKnown(raise->level, options_.feature_level_max));
+  if (raise == nullptr) return command;
+  if (Status known = FeatureLevel::CheckKnown(raise->level, options_.feature_level_max); !known.ok()) command = known;
   return command;
 }
 
@@ -222,8 +227,7 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
   CHECK(entry.index == applied_.Next()) << "entry " << entry.index.value << " after " << applied_.value;
   auto outcome = std::make_unique<CommandOutcome>();
   if (entry.kind == consensus::EntryKind::kCommand) {
-    if (prepared_.index != entry.index || !prepared_.command) prepared_.command = Understand(entry.payload);
-    const Result<Command>& command = *prepared_.command;
+    const Result<Command>& command = CommandOf(entry);
     if (command.ok()) {
       Execute(*command, outcome.get());
     } else {
@@ -232,8 +236,8 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
           << "entry " << entry.index.value << " was not prepared";
     }
   }
-  if (prepared_.reads != nullptr) timeline().Pin(nullptr);
-  prepared_ = {};
+  if (prepared_ && prepared_->reads != nullptr) timeline().Pin(nullptr);
+  prepared_.reset();
   applied_ = entry.index;
   state_->buffer->Commit(applied_);
   if (options_.memory_bytes != 0 && applied_.value % options_.balance_entries == 0)
@@ -419,7 +423,7 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   state_ = std::move(state);
   overtaken_ = false;
   state_->timeline->Start();
-  prepared_ = {};
+  prepared_.reset();
   applied_ = last;
 }
 

@@ -123,7 +123,7 @@ void MachineBackend::Run(const Identity& who, RangeQuery&& query, DoneReading&& 
     query.range.end = rest;
   }
   machine().ReadRange(who, query.range,
-                      [this, rest = std::move(rest), done = std::move(done)](Result<RangeResponse> read) mutable {
+                      [this, rest = std::move(rest), done = std::move(done)](Result<RangeResponse>&& read) mutable {
                         if (!read.ok()) return done(read.status());
                         done(Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(rest)}});
                       });

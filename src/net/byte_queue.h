@@ -17,6 +17,7 @@ class ByteQueue {
   void Push(std::string bytes) {
     if (bytes.empty()) return;
     size_ += bytes.size();
+    chunks_.reserve(2);  // a message comes as its prefix and its body
     chunks_.push_back(std::move(bytes));
   }
   // Appends the first `count` bytes to `out` and drops them here. REQUIRES count <= size().
@@ -26,11 +27,11 @@ class ByteQueue {
     while (count > 0) {
       const std::string& chunk = chunks_[head_];
       const std::size_t part = std::min(count, chunk.size() - offset_);
-      out.append(chunk, offset_, part);
+      out.append(chunk.data() + offset_, part);
       offset_ += part;
       count -= part;
       if (offset_ == chunk.size()) {
-        std::string().swap(chunks_[head_]);  // gives the memory back, which an assignment would not do
+        if (size_ != 0) std::string().swap(chunks_[head_]);  // gives the memory back, which an assignment would not do
         ++head_;
         offset_ = 0;
       }

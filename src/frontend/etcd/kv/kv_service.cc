@@ -93,27 +93,36 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
 // `answer` is called with the reply and what was read, unless that failed or the client has gone.
 template <class Query, class Answer>
 void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize size, const Reply& reply, Answer answer) {
-  auto done = [reply, answer = std::move(answer)](const Result<coord::Answer>& read) {
-    if (reply.live()) read.ok() ? answer(reply, *read) : reply.Fail(read.status());
+  // Callbacks carry a pointer to it: moving a request from one into the next costs more than reading a key.
+  struct Reading {
+    Reading(Query&& asked, Reply to, Answer&& then)
+        : query(std::move(asked)), reply(std::move(to)), answer(std::move(then)) {}
+    void Done(const Result<coord::Answer>& read) const {
+      if (reply.live()) read.ok() ? answer(reply, *read) : reply.Fail(read.status());
+    }
+    Query query;
+    const Reply reply;
+    const Answer answer;
   };
+  auto reading = std::make_shared<Reading>(std::move(query), reply, std::move(answer));
   if (edge::Shortcuts* shortcuts = wiring_.options.shortcuts) {
     return shortcuts->ReadIfSmall(
-        reply.context(), serializable, std::move(query), [this, reply, done = std::move(done)](auto told) {
+        reply.context(), serializable, std::move(reading->query), [this, reading](auto&& told) {
           auto* large = std::get_if<edge::NotSmall<coord::Query>>(&told);
-          if (large == nullptr) return done(std::get<Result<coord::Answer>>(told));
-          WithRoomFor(large->bytes, reply, [this, reply, done, again = std::move(large->request)] {
-            wiring_.backend.Read(reply.context(), again, done);
+          if (large == nullptr) return reading->Done(std::get<Result<coord::Answer>>(told));
+          WithRoomFor(large->bytes, reading->reply, [this, reading, again = std::move(large->request)] {
+            wiring_.backend.Read(reading->reply.context(), again, [reading](const auto& read) { reading->Done(read); });
           });
         });
   }
-  WhenReadable(wiring_.backend, serializable, size, reply,
-               [this, reply, query = std::move(query), done = std::move(done)]() mutable {
-                 wiring_.backend.Read(reply.context(), query, std::move(done));
-                 if (!reply.live()) return;
-                 // What is being read from the disk is counted for the client before it is there.
-                 ReadThen<std::uint64_t>(wiring_.backend, SizeOf(std::move(query)), reply,
-                                         [reply](std::uint64_t bytes, Revision) { reply.Reserve(bytes); });
-               });
+  WhenReadable(wiring_.backend, serializable, size, reply, [this, reading = std::move(reading)] {
+    const Reply& to = reading->reply;
+    wiring_.backend.Read(to.context(), reading->query, [reading](const auto& read) { reading->Done(read); });
+    if (!to.live()) return;
+    // What is being read from the disk is counted for the client before it is there.
+    ReadThen<std::uint64_t>(wiring_.backend, SizeOf(std::move(reading->query)), to,
+                            [to](std::uint64_t bytes, Revision) { to.Reserve(bytes); });
+  });
 }
 
 void KvService::Range(std::string_view message, const Reply& reply) {

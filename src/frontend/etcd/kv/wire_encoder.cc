@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/check.h"
 #include "etcd/rpc.pb.h"
 
 namespace quorate::frontend::etcd {
@@ -15,9 +16,8 @@ using google::protobuf::io::CodedOutputStream;
 // Every field here has a number below 16: its tag is one byte.
 enum WireType : std::uint8_t { kVarint = 0, kLengthDelimited = 2 };
 constexpr std::size_t kTagSize = 1;
-constexpr std::size_t kVarintSizeMax = 10;
 
-// Fields of zero and of no length are left out, as proto3 does; REQUIRES room for what is written.
+// Fields of zero and of no length are left out, as proto3 does.
 std::size_t NumberSize(std::int64_t number) {
   return number == 0 ? 0 : kTagSize + CodedOutputStream::VarintSize64(static_cast<std::uint64_t>(number));
 }
@@ -28,9 +28,15 @@ std::size_t BytesSize(const Bytes& bytes) {
   return bytes.empty() ? 0 : LengthDelimitedSize(bytes.size());
 }
 
+// Appends fields that have exactly `size` bytes together.
 class FieldWriter {
  public:
-  explicit FieldWriter(std::string* out) : out_(out) {}
+  FieldWriter(std::string* out, std::size_t size) {
+    out->append(size, '\0');
+    end_ = reinterpret_cast<std::uint8_t*>(out->data() + out->size());
+    at_ = end_ - size;
+  }
+  ~FieldWriter() { CHECK(at_ == end_) << "the fields have another size than was counted"; }
 
   void Number(int field, std::int64_t number) {
     if (number == 0) return;
@@ -40,23 +46,25 @@ class FieldWriter {
   void String(int field, const Bytes& bytes) {
     if (bytes.empty()) return;
     Open(field, bytes.size());
-    out_->append(bytes.view());
+    at_ = CodedOutputStream::WriteRawToArray(bytes.data(), static_cast<int>(bytes.size()), at_);
   }
   // A message of `size` bytes follows.
   void Open(int field, std::size_t size) {
     Tag(field, kLengthDelimited);
     Varint(size);
   }
-
- private:
-  void Tag(int field, WireType type) { out_->push_back(static_cast<char>(field << 3 | type)); }
-  void Varint(std::uint64_t value) {
-    std::uint8_t buffer[kVarintSizeMax];
-    const std::uint8_t* end = CodedOutputStream::WriteVarint64ToArray(value, buffer);
-    out_->append(reinterpret_cast<const char*>(buffer), static_cast<std::size_t>(end - buffer));
+  // REQUIRES that it was asked for its size.
+  void Header(const etcdserverpb::ResponseHeader& header) {
+    Open(etcdserverpb::RangeResponse::kHeaderFieldNumber, static_cast<std::size_t>(header.GetCachedSize()));
+    at_ = header.SerializeWithCachedSizesToArray(at_);
   }
 
-  std::string* out_;
+ private:
+  void Tag(int field, WireType type) { *at_++ = static_cast<std::uint8_t>(field << 3 | type); }
+  void Varint(std::uint64_t value) { at_ = CodedOutputStream::WriteVarint64ToArray(value, at_); }
+
+  std::uint8_t* at_ = nullptr;
+  std::uint8_t* end_ = nullptr;
 };
 
 std::size_t KeyValueSize(const store::KeyValue& kv) {
@@ -71,8 +79,7 @@ std::size_t KeyValuesSize(const std::vector<store::KeyValue>& kvs) {
   return size;
 }
 
-void AppendKeyValue(int field, const store::KeyValue& kv, std::string* out) {
-  FieldWriter writer(out);
+void WriteKeyValue(int field, const store::KeyValue& kv, FieldWriter& writer) {
   writer.Open(field, KeyValueSize(kv));
   writer.String(mvccpb::KeyValue::kKeyFieldNumber, kv.key);
   writer.Number(mvccpb::KeyValue::kCreateRevisionFieldNumber, kv.create_revision);
@@ -82,39 +89,49 @@ void AppendKeyValue(int field, const store::KeyValue& kv, std::string* out) {
   writer.Number(mvccpb::KeyValue::kLeaseFieldNumber, kv.lease);
 }
 
-}  // namespace
-
-std::string EncodeRangeResponse(const etcdserverpb::ResponseHeader& header, const coord::RangeResponse& response) {
-  std::string encoded;
-  encoded.reserve(LengthDelimitedSize(header.ByteSizeLong()) + KeyValuesSize(response.kvs) + NumberSize(response.more) +
-                  NumberSize(response.count));
-  AppendRangeHeader(header, &encoded);
-  AppendRangeKeyValues(response.kvs, &encoded);
-  AppendRangeCount(response.more, response.count, &encoded);
-  return encoded;
+void WriteKeyValues(const std::vector<store::KeyValue>& kvs, FieldWriter& writer) {
+  for (const store::KeyValue& kv : kvs) WriteKeyValue(etcdserverpb::RangeResponse::kKvsFieldNumber, kv, writer);
 }
 
-void AppendRangeHeader(const etcdserverpb::ResponseHeader& header, std::string* encoded) {
-  FieldWriter(encoded).Open(etcdserverpb::RangeResponse::kHeaderFieldNumber, header.ByteSizeLong());
-  header.AppendToString(encoded);
-}
-
-void AppendRangeKeyValues(const std::vector<store::KeyValue>& kvs, std::string* encoded) {
-  encoded->reserve(encoded->size() + KeyValuesSize(kvs));
-  for (const store::KeyValue& kv : kvs) AppendKeyValue(etcdserverpb::RangeResponse::kKvsFieldNumber, kv, encoded);
-}
-
-void AppendRangeCount(bool more, std::int64_t count, std::string* encoded) {
-  FieldWriter writer(encoded);
+void WriteCount(bool more, std::int64_t count, FieldWriter& writer) {
   writer.Number(etcdserverpb::RangeResponse::kMoreFieldNumber, more ? 1 : 0);
   writer.Number(etcdserverpb::RangeResponse::kCountFieldNumber, count);
 }
 
-std::string EncodeRangeStreamResponse(std::string_view range_response) {
+}  // namespace
+
+std::string EncodeRangeResponse(const etcdserverpb::ResponseHeader& header, const coord::RangeResponse& response) {
   std::string encoded;
-  encoded.reserve(LengthDelimitedSize(range_response.size()));
-  FieldWriter(&encoded).Open(etcdserverpb::RangeStreamResponse::kRangeResponseFieldNumber, range_response.size());
-  return encoded.append(range_response);
+  FieldWriter writer(&encoded, LengthDelimitedSize(header.ByteSizeLong()) + KeyValuesSize(response.kvs) +
+                                   NumberSize(response.more) + NumberSize(response.count));
+  writer.Header(header);
+  WriteKeyValues(response.kvs, writer);
+  WriteCount(response.more, response.count, writer);
+  return encoded;
+}
+
+void AppendRangeHeader(const etcdserverpb::ResponseHeader& header, std::string* encoded) {
+  FieldWriter(encoded, LengthDelimitedSize(header.ByteSizeLong())).Header(header);
+}
+
+void AppendRangeKeyValues(const std::vector<store::KeyValue>& kvs, std::string* encoded) {
+  FieldWriter writer(encoded, KeyValuesSize(kvs));
+  WriteKeyValues(kvs, writer);
+}
+
+void AppendRangeCount(bool more, std::int64_t count, std::string* encoded) {
+  FieldWriter writer(encoded, NumberSize(more) + NumberSize(count));
+  WriteCount(more, count, writer);
+}
+
+std::string EncodeRangeStreamResponse(std::string_view range_response) {
+  const std::size_t size = LengthDelimitedSize(range_response.size());
+  std::string encoded;
+  encoded.reserve(size);
+  FieldWriter(&encoded, size - range_response.size())
+      .Open(etcdserverpb::RangeStreamResponse::kRangeResponseFieldNumber, range_response.size());
+  encoded.append(range_response);
+  return encoded;
 }
 
 void AppendWatchEvent(const coord::WatchEvent& event, std::string* encoded) {
@@ -122,11 +139,11 @@ void AppendWatchEvent(const coord::WatchEvent& event, std::string* encoded) {
       event.event.type == store::Event::Type::kDelete ? mvccpb::Event::DELETE : mvccpb::Event::PUT;
   std::size_t size = NumberSize(type) + LengthDelimitedSize(KeyValueSize(event.event.kv));
   if (event.prev_kv.has_value()) size += LengthDelimitedSize(KeyValueSize(*event.prev_kv));
-  FieldWriter writer(encoded);
+  FieldWriter writer(encoded, LengthDelimitedSize(size));
   writer.Open(etcdserverpb::WatchResponse::kEventsFieldNumber, size);
   writer.Number(mvccpb::Event::kTypeFieldNumber, type);
-  AppendKeyValue(mvccpb::Event::kKvFieldNumber, event.event.kv, encoded);
-  if (event.prev_kv.has_value()) AppendKeyValue(mvccpb::Event::kPrevKvFieldNumber, *event.prev_kv, encoded);
+  WriteKeyValue(mvccpb::Event::kKvFieldNumber, event.event.kv, writer);
+  if (event.prev_kv.has_value()) WriteKeyValue(mvccpb::Event::kPrevKvFieldNumber, *event.prev_kv, writer);
 }
 
 }  // namespace quorate::frontend::etcd
