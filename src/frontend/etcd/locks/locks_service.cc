@@ -12,7 +12,7 @@ namespace {
 template <class Wire, class Body>
 void SendAs(coord::Backend& backend, const Body& body, Revision revision, const Reply& reply) {
   Wire wire;
-  ToWire(body, &wire);
+  etcd::ToWire(body, &wire);
   FillHeader(backend, revision, wire.mutable_header());
   reply.Send(wire);
 }
