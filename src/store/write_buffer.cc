@@ -176,7 +176,8 @@ void WriteBuffer::Drop(const std::vector<SealedBatch::Dropped>& dropped,
   Count(dropped.size() * sizeof(SealedBatch::Dropped) + runs.size() * sizeof(runs[0]));
   local_.records -= records;
   local_.dropped_hash += hash;
-  if (batch.dropped.size() >= options_.batch_records) Seal();
+  // Over the bound no entry comes any more, whose Commit would seal it.
+  if (batch.dropped.size() >= options_.batch_records || batch.bytes >= options_.backlog_bytes) Seal();
 }
 
 void WriteBuffer::Commit(LogIndex applied) {
