@@ -48,7 +48,7 @@ struct NewerField {
 struct Envelope {
   GroupId group{1};
   std::uint64_t cluster_time_ns = 0;  // see coord/time; apply takes the maximum
-  std::int64_t wall_time_ns = 0;      // for people and for choosing a restore point; never read by apply's logic
+  std::int64_t wall_time_ns = 0;      // for people and for choosing a restore point; apply at most copies it
   consensus::Ballot leader;           // who wrote the clocks, where its commands may come late; zero elsewhere
   SessionId session;                  // of a pipelined client; 0 = none
   std::uint64_t sequence = 0;         // in that session, from 1: executed only right after its predecessor

@@ -17,6 +17,7 @@ struct Execution {
   State& state;
   AppliedWatchHub& watches;
   LockReader& lock_reader;
+  ZnodeFeed& znode_feed;
   const Envelope& envelope;
   LogIndex index;  // of the entry
 

@@ -20,9 +20,10 @@
 #include "coord/kv/commands.h"
 #include "coord/lock/commands.h"
 #include "coord/session/commands.h"
+#include "coord/znode/commands.h"
 
 namespace quorate::coord {
 
-using AllKinds = decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds() + LockKinds());
+using AllKinds = decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds() + LockKinds() + ZnodeKinds());
 
 }  // namespace quorate::coord

@@ -39,6 +39,9 @@ inline void EncodeField(bool field, Writer* out) {
 inline void EncodeField(std::int64_t field, Writer* out) {
   out->PutSigned(field);
 }
+inline void EncodeField(std::int32_t field, Writer* out) {
+  out->PutSigned(field);
+}
 inline void EncodeField(std::uint64_t field, Writer* out) {
   out->PutVarint(field);
 }
@@ -73,6 +76,11 @@ inline void DecodeField(BodyReader* in, bool* field) {
 }
 inline void DecodeField(BodyReader* in, std::int64_t* field) {
   *field = in->GetSigned();
+}
+inline void DecodeField(BodyReader* in, std::int32_t* field) {
+  const std::int64_t value = in->GetSigned();
+  *field = static_cast<std::int32_t>(value);
+  if (*field != value) in->Fail();
 }
 inline void DecodeField(BodyReader* in, std::uint64_t* field) {
   *field = in->GetVarint();

@@ -16,6 +16,7 @@
 #include "coord/snapshot.h"
 #include "coord/state.h"
 #include "coord/watch_hub.h"
+#include "coord/znode/chores.h"
 #include "store/timeline.h"
 
 namespace quorate::coord {
@@ -40,6 +41,8 @@ class GroupMachine final : public Machine {
         state_(std::move(state)),
         watches_(*state_->timeline, options_.watches),
         locks_(*state_),
+        znodes_(*state_),
+        znode_chores_(options_.reap_znodes_every_ns),
         applied_(engine.flushed()) {}
 
   bool Prepare(const consensus::Entry& entry, std::function<void()> ready) override;
@@ -97,10 +100,11 @@ class GroupMachine final : public Machine {
     const std::uint64_t now_ns = state_->cluster_time.known();
     return token.deadline_ns > now_ns ? (token.deadline_ns - now_ns) / kNsPerMs : 0;
   }
-  std::uint64_t size_bytes() const override { return keyspace().size_bytes(); }
-  std::uint64_t size_in_use_bytes() const override { return keyspace().size_in_use_bytes(); }
+  std::uint64_t size_bytes() const override { return keyspace().size_bytes() + state_->znodes.bytes(); }
+  std::uint64_t size_in_use_bytes() const override { return keyspace().size_in_use_bytes() + state_->znodes.bytes(); }
   WatchHub& watches() override { return watches_; }
   LockReader& locks() override { return locks_; }
+  ZnodeFeed& znodes() override { return znodes_; }
   bool backlogged() const override { return backlog_bytes() > state_->buffer->options().backlog_bytes; }
   std::uint64_t backlog_bytes() const override { return state_->buffer->backlog_bytes(); }
   void FlushAll(std::function<void(Status)> done) override;
@@ -145,6 +149,8 @@ class GroupMachine final : public Machine {
   std::unique_ptr<State> state_;
   AppliedWatchHub watches_;
   LockReader locks_;
+  ZnodeFeed znodes_;
+  ZnodeChores znode_chores_;
   Expiry expiry_;
   LockChores lock_chores_;
   std::optional<Prepared> prepared_;
@@ -230,6 +236,7 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
     const Result<Command>& command = CommandOf(entry);
     if (command.ok()) {
       Execute(*command, outcome.get());
+      znodes_.Tell(command->envelope, *outcome);
     } else {
       outcome->status = command.status();  // damaged before it came into the log: no member executes it
       CHECK(outcome->status.code() != StatusCode::kUnimplemented)
@@ -251,7 +258,7 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
   state_->cluster_time.Apply(command.envelope.cluster_time_ns, command.envelope.leader);
   outcome->status = state_->admission.Judge(command.envelope, Plan(command.body));
   if (!outcome->status.ok()) return;
-  const Execution run{*state_, watches_, locks_, command.envelope, applied_.Next()};
+  const Execution run{*state_, watches_, locks_, znodes_, command.envelope, applied_.Next()};
   std::visit(
       [&](const auto& body) {
         auto response = coord::Execute(body, run);
@@ -267,21 +274,25 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
 void GroupMachine::OnLeadership(const consensus::Leadership& leadership, std::uint64_t monotonic_ns) {
   const bool led = state_->cluster_time.leads();
   state_->cluster_time.OnLeadership(leadership, monotonic_ns);
-  if (!led) expiry_.Reset();
+  if (led) return;
+  expiry_.Reset();
+  znode_chores_.Reset(monotonic_ns);
 }
 
 // Idle time is logged only while it matters to somebody: without it, a new leader would start from the last write and
 // every lease would live longer by the whole idle time.
 std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   const Tokens& tokens = state_->auth.tokens();
-  if (!state_->cluster_time.leads() || (state_->sessions.empty() && tokens.empty())) return {};
+  if (!state_->cluster_time.leads()) return {};
   const std::uint64_t now_ns = state_->cluster_time.Project(monotonic_ns);
-  std::vector<Command> due;
-  if (!state_->sessions.empty()) due = expiry_.Due(state_->sessions, now_ns, monotonic_ns);
-  lock_chores_.AddDue(state_->locks, now_ns, monotonic_ns, &due);
+  std::vector<Command> due = znode_chores_.Reprieve(state_->znodes);
+  if (due.empty()) due = expiry_.Due(state_->sessions, now_ns, monotonic_ns);
+  znode_chores_.AddDue(state_->znodes, now_ns, monotonic_ns, &due);
+  const bool time_matters = !state_->sessions.empty() || !tokens.empty() || state_->znodes.has_ttl_nodes();
+  if (time_matters) lock_chores_.AddDue(state_->locks, now_ns, monotonic_ns, &due);
   if (!tokens.empty() && tokens.first_deadline_ns() <= now_ns) due.push_back({Envelope{}, ExpireTokens{}});
   const std::uint64_t interval_ns = options_.time_interval_ns * (state_->sessions.empty() ? kTokenPatience : 1);
-  if (due.empty() && monotonic_ns >= state_->cluster_time.last_stamp_monotonic_ns() + interval_ns) {
+  if (time_matters && due.empty() && monotonic_ns >= state_->cluster_time.last_stamp_monotonic_ns() + interval_ns) {
     due.push_back({Envelope{}, AdvanceTime{}});
   }
   for (Command& command : due) command.envelope.group = options_.group;
@@ -418,6 +429,7 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
                                    << engine_.flushed().value;
   watches_.Rebase(*state->timeline);
   locks_.Rebase(*state);
+  znodes_.Rebase(*state);
   changes_before_ += state_->members.changes() + 1;
   state->cluster_time.GoOnAs(state_->cluster_time);
   state_ = std::move(state);

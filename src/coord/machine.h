@@ -8,8 +8,8 @@
 //  1. Deterministic: the same entries give the same tables, hash and outcomes on every member and in every life.
 //  2. Every operation passes Admission (coord/admission.h) first.
 //  3. A command is executed whole or refused whole; a refused one changes no table but time, and its session's turn.
-//  4. A revision is taken exactly when a command makes at least one record, and one for each ticket and token of a
-//  lock.
+//  4. A revision is taken exactly when a command makes at least one record, one when it changes znodes, and one for
+//  each ticket and token of a lock.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +28,7 @@
 #include "coord/lock/reader.h"
 #include "coord/query.h"
 #include "coord/watch.h"
+#include "coord/znode/feed.h"
 #include "replica/state_machine.h"
 #include "store/engine.h"
 #include "store/timeline.h"
@@ -45,6 +46,7 @@ struct MachineOptions {
   std::uint64_t answer_bytes_max = 0;  // values in the answer of one read outside the log; 0 = no bound
   WatchLimits watches;
   LockLimits locks;
+  std::uint64_t reap_znodes_every_ns = 60'000'000'000;  // containers and TTL nodes
   store::RowLimits rows;
   std::uint64_t balance_entries = 1'024;  // between two looks at how large the index has become
   store::WriteBufferOptions buffer;       // its own bounds are taken out of memory_bytes when that is given
@@ -112,10 +114,11 @@ class Machine : public replica::StateMachine {
   // The user of a token that is good now, by this member's idea of cluster time; null: it is not.
   virtual const Tokens::Token* FindToken(LogIndex index, std::string_view secret_digest) const = 0;
   virtual std::uint64_t TokenLifeLeftMs(const Tokens::Token& token) const = 0;
-  virtual std::uint64_t size_bytes() const = 0;         // of the keyspace, retained history included
+  virtual std::uint64_t size_bytes() const = 0;         // of keys and znodes, retained history included
   virtual std::uint64_t size_in_use_bytes() const = 0;  // of the live keys
   virtual WatchHub& watches() = 0;
   virtual LockReader& locks() = 0;  // pumped when the watches are
+  virtual ZnodeFeed& znodes() = 0;
   // Above the bound of what may wait for the disk, proposals are to be slowed.
   virtual bool backlogged() const = 0;
   virtual std::uint64_t backlog_bytes() const = 0;

@@ -19,6 +19,7 @@
 #include "coord/session/sessions.h"
 #include "coord/tables.h"
 #include "coord/time/cluster_time.h"
+#include "coord/znode/tree.h"
 #include "store/timeline.h"
 #include "store/write_buffer.h"
 
@@ -42,6 +43,7 @@ struct State {
   Guards guards;
   Incidents incidents;
   Fencing fencing;
+  ZnodeTree znodes;
   Auth auth;
   Access access;
   Admission admission;

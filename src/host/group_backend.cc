@@ -126,7 +126,12 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
   const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::SpaceCost(command.body);
   if (cost == 0) return Submit(deadline_ns, std::move(command), std::move(done));
   // As etcd: whoever meets the limit raises the alarm, and the request that met it is refused.
-  if (OverQuota(cost)) return RaiseNoSpace([done = std::move(done)] { done(coord::errors::NoSpace()); });
+  if (OverQuota(cost)) {
+    if (!std::holds_alternative<coord::WriteZnodes>(command.body)) {
+      return RaiseNoSpace([done = std::move(done)] { done(coord::errors::NoSpace()); });
+    }
+    RaiseNoSpace([] {});  // the alarm refuses it in its turn, which the session's next command waits for
+  }
   Submit(deadline_ns, std::move(command), [this, done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
     if (outcome.ok() && outcome->status.ok() && OverQuota(0)) RaiseNoSpace([] {});  // several passed at once
     done(std::move(outcome));

@@ -539,6 +539,9 @@ struct BodyPrinter {
     out << "ticket " << state.ticket.id << " token " << state.ticket.token << " end "
         << static_cast<int>(state.ended.code());
   }
+  void operator()(const coord::ZnodesWritten& written) const { out << "znodes " << static_cast<int>(written.code); }
+  void operator()(const coord::ZnodeSessionAttached& attached) const { out << "attached " << attached.sequence; }
+  void operator()(const coord::ZnodesChanged& changed) const { out << "znodes changed " << changed.count; }
   void operator()(const coord::LocksChanged& changed) const { out << "locks changed " << changed.count; }
 };
 

@@ -70,7 +70,7 @@ class Model {
   coord::CommandOutcome Run(const coord::RenewSessionsRequest& renew);
   // Nobody in the simulator has a name: these are not proposed there.
   template <class Body>
-    requires(coord::kIsAuthBody<Body>)
+    requires(coord::kIsAuthBody<Body> || coord::ZnodeKinds::kHas<Body>)
   coord::CommandOutcome Run(const Body&) {
     return {};
   }

@@ -38,7 +38,7 @@ namespace quorate::store {
 enum class Table : std::uint8_t {
   kLocal = 0,        // this member's own bookkeeping; in no state hash
   kMeta = 1,         // compact revisions, feature level, whether there are users
-  kZnode = 3,        // reserved
+  kZnode = 3,        // znodes, their ACLs and sessions: coord/znode/rows.h
   kConsul = 4,       // reserved
   kSession = 5,      // id of a lease or session -> kind, ttl, deadline
   kSessionKey = 6,   // that id, key of etcd's model -> nothing

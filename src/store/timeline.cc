@@ -58,7 +58,7 @@ class Records final : public Timeline {
   void Begin() override;
   bool wrote() const override { return !parts_.transaction.events.empty(); }
   std::vector<Event> Commit() override;
-  Revision TakeRevision() override;
+  Revision LiftRevision(Revision least) override;
 
   Revision History(Model model, Revision from, Revision to, std::size_t max_events,
                    const std::function<void(const Event&)>& visit) const override;
@@ -174,9 +174,10 @@ std::vector<Event> Records::Commit() {
   return std::exchange(transaction.events, {});
 }
 
-Revision Records::TakeRevision() {
+Revision Records::LiftRevision(Revision least) {
   CHECK(!parts_.transaction.open);
-  SaveRevision(parts_.buffer, std::string(kTakenRevisionKey), ++parts_.revision, &taken_);
+  parts_.revision = std::max(parts_.revision + 1, least);
+  SaveRevision(parts_.buffer, std::string(kTakenRevisionKey), parts_.revision, &taken_);
   return taken_;
 }
 

@@ -6,7 +6,7 @@
 //
 // Invariants:
 //  1. revision() is 1 when empty and rises by one per committed transaction that made a record, of any model, and by
-//  TakeRevision; never otherwise, never falls.
+//  TakeRevision and LiftRevision; never otherwise, never falls.
 //  2. It is the highest of: that of the last record, of the last compaction, and the one taken last. So it is found
 //  again at a start: no compaction removes the last record unless it is above that record itself.
 #pragma once
@@ -80,7 +80,9 @@ class Timeline {
   virtual std::vector<Event> Commit() = 0;
   // The next revision, without a record: a number that is ordered with all writes and leaves nothing to compact. Inside
   // an Apply, outside a transaction.
-  virtual Revision TakeRevision() = 0;
+  Revision TakeRevision() { return LiftRevision(0); }
+  // The same, but no lower than `least`.
+  virtual Revision LiftRevision(Revision least) = 0;
 
   // Events of `model` in revisions [from, to], ascending, whole revisions; stops after the first one at which at least
   // max_events were looked at, of whatever model. Returns the last revision covered (from - 1 if from > to). REQUIRES

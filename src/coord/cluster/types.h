@@ -22,8 +22,9 @@ namespace quorate::coord {
 //   4: users, roles and tokens (coord/auth/types.h)
 //   5: commands whose envelope can grow (coord/command.h)
 //   6: locks, and what fences and Force in an envelope mean (coord/lock/types.h)
+//   7: znodes (coord/znode/types.h)
 inline constexpr std::uint32_t kFeatureLevelMin = 1;
-inline constexpr std::uint32_t kFeatureLevelMax = 6;
+inline constexpr std::uint32_t kFeatureLevelMax = 7;
 inline constexpr std::uint32_t kMembersLevel = 2;  // from it on the cluster has a member table and alarms
 
 struct PublishMember {  // a member tells the cluster its name and client URLs at start

@@ -1,11 +1,13 @@
 #include "coord/lock/fencing.h"
 
+#include <algorithm>
 #include <charconv>
 #include <map>
 #include <string>
 
 #include "base/bug.h"
 #include "coord/lock/texts.h"
+#include "coord/znode/paths.h"
 
 namespace quorate::coord {
 namespace {
@@ -24,11 +26,12 @@ struct Guarded {
   }
 };
 
-std::map<std::string_view, Guarded> ByLock(const Guards& guards, const Writes& writes) {
+std::map<std::string_view, Guarded> ByLock(const Guards& guards, const Writes& writes, std::uint32_t level) {
   std::map<std::string_view, Guarded> by_lock;
   for (std::size_t at = 0; at < writes.ranges.size(); ++at) {
     const auto& [key, end] = writes.ranges[at];
     for (const Guards::Met& guard : guards.Meeting(key, end)) {
+      if (level >= kZnodesLevel && guard.prefix.starts_with(kZnodeGuardPrefix)) continue;
       Guarded& guarded = by_lock.try_emplace(guard.lock, Guarded{guard, key, end, at}).first->second;
       if (std::exchange(guarded.last, at) != at) ++guarded.others;
     }
@@ -50,7 +53,7 @@ Status Fencing::Admit(const Envelope& command, Writes writes) {
   if (writes.ranges.empty()) return {};
   writes.shown.insert(writes.shown.end(), command.fences.begin(), command.fences.end());
   std::vector<Guarded> forced;
-  for (const auto& [lock, guarded] : ByLock(guards_, writes)) {
+  for (const auto& [lock, guarded] : ByLock(guards_, writes, level_.now())) {
     Status may = CheckGuard(guarded.guard, writes.shown);
     if (may.ok()) continue;
     if (!command.force) return may;
@@ -65,6 +68,12 @@ Status Fencing::Admit(const Envelope& command, Writes writes) {
     incidents_.Record(LockIncident::Kind::kForcedWrite, one.guard.lock, one.Text(), command, *command.force);
   }
   return {};
+}
+
+bool Fencing::AdmitsZnode(std::string_view path, const std::vector<Fence>& shown) const {
+  return std::ranges::all_of(guards_.Meeting(GuardedKeyOf(path), ""), [&](const Guards::Met& guard) {
+    return !guard.prefix.starts_with(kZnodeGuardPrefix) || CheckGuard(guard, shown).ok();
+  });
 }
 
 Status Fencing::CheckGuard(const Guards::Met& guard, const std::vector<Fence>& shown) const {
@@ -90,7 +99,7 @@ Status Fencing::CheckGuard(const Guards::Met& guard, const std::vector<Fence>& s
 void Fencing::OnKeysExpire(const Envelope& command, std::int64_t session, const std::vector<std::string_view>& keys) {
   Writes writes;
   for (const std::string_view key : keys) writes.ranges.emplace_back(key, "");
-  for (const auto& [lock, guarded] : ByLock(guards_, writes)) {
+  for (const auto& [lock, guarded] : ByLock(guards_, writes, level_.now())) {
     incidents_.Record(LockIncident::Kind::kKeysExpired, lock, guarded.Text() + " of lease " + std::to_string(session),
                       command);
   }

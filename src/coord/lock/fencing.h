@@ -44,6 +44,8 @@ class Fencing {
   }
   // Ok: the command must now run.
   Status Admit(const Envelope& command, Writes writes);
+  // Rule 2, by the guards of subtrees, which in turn say nothing about keys.
+  bool AdmitsZnode(std::string_view path, const std::vector<Fence>& shown) const;
   void OnKeysExpire(const Envelope& command, std::int64_t session, const std::vector<std::string_view>& keys);
 
   // The lock that a compare on [key, end) looks at, if it does at one.

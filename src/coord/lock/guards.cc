@@ -10,7 +10,7 @@ namespace quorate::coord {
 Guards::Guards(Tables& tables, const LockLimits& limits) : limit_(limits.guards), rows_(tables) {
   rows_.Load([this](std::string_view key, const Guard& guard) {
     Insert(guard);
-    return !guard.prefix.empty() && key == EncodeLockRow(guard);
+    return !guard.prefix.empty() && key == EncodeFieldsRow(guard);
   });
 }
 
@@ -28,14 +28,14 @@ void Guards::Insert(const Guard& guard) {
 Result<bool> Guards::Add(const Guard& guard) {
   if (Has(guard)) return false;
   if (count_ >= limit_) return errors::LockLimit(limit_, "guards");
-  rows_.Put(EncodeLockRow(guard), nullptr, guard);
+  rows_.Put(EncodeFieldsRow(guard), nullptr, guard);
   Insert(guard);
   return true;
 }
 
 bool Guards::Remove(const Guard& guard) {
   if (!Has(guard)) return false;
-  rows_.Erase(EncodeLockRow(guard), guard);
+  rows_.Erase(EncodeFieldsRow(guard), guard);
   const auto erase = [](Index& index, const std::string& key, const std::string& value) {
     index[key].erase(value);
     if (index[key].empty()) index.erase(key);

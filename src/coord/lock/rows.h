@@ -11,9 +11,9 @@
 #include <tuple>
 #include <utility>
 
-#include "coord/fields.h"
 #include "coord/lock/types.h"
 #include "coord/lock/used_calls.h"
+#include "coord/rows.h"
 #include "coord/tables.h"
 
 namespace quorate::coord {
@@ -47,32 +47,6 @@ inline constexpr auto kFields<Ticket> = std::tuple(
     &Ticket::lock, &Ticket::owner, &Ticket::user, &Ticket::session, &Ticket::own_session, &Ticket::call,
     &Ticket::thread, &Ticket::mode, &Ticket::places, &Ticket::since_ns, &Ticket::wait_until_ns, &Ticket::token);
 
-inline constexpr std::uint8_t kLockRowVersion = 1;
-
-template <class Value>
-std::string EncodeLockRow(const Value& value) {
-  Writer out;
-  out.Put8(kLockRowVersion);
-  EncodeField(value, &out);
-  return std::move(out).Take();
-}
-template <class Value>
-std::optional<Value> DecodeLockRow(std::string_view row) {
-  const Bytes memory = Bytes::Copy(row);
-  BodyReader in(memory);
-  const bool known = in.Get8() == kLockRowVersion;
-  Value value{};
-  DecodeField(&in, &value);
-  return known && in.Done() ? std::optional(std::move(value)) : std::nullopt;
-}
-
-// As the rest of a key.
-inline std::string OrderedNumber(std::uint64_t number) {
-  Writer out;
-  out.PutOrdered64(number);
-  return std::move(out).Take();
-}
-
 // The rows of one kind, each by the rest of its key.
 template <LockRow kRow, class Value>
 class LockRows {
@@ -84,17 +58,17 @@ class LockRows {
   void Load(Take take) {
     tables_.Scan(store::Table::kLock, [&](std::string_view key, std::string_view row) {
       if (!key.starts_with(static_cast<char>(kRow))) return;
-      std::optional<Value> value = DecodeLockRow<Value>(row);
+      std::optional<Value> value = DecodeFieldsRow<Value>(row);
       if (!value || !take(key.substr(1), *std::move(value))) tables_.Damaged("the table of locks");
     });
   }
   // `before`: what the row holds; null if there is none.
   void Put(std::string_view rest, const Value* before, const Value& value) {
-    if (before == nullptr) return tables_.Insert(store::Table::kLock, Key(rest), Bytes(EncodeLockRow(value)));
-    tables_.Replace(store::Table::kLock, Key(rest), EncodeLockRow(*before), Bytes(EncodeLockRow(value)));
+    if (before == nullptr) return tables_.Insert(store::Table::kLock, Key(rest), Bytes(EncodeFieldsRow(value)));
+    tables_.Replace(store::Table::kLock, Key(rest), EncodeFieldsRow(*before), Bytes(EncodeFieldsRow(value)));
   }
   void Erase(std::string_view rest, const Value& before) {
-    tables_.Erase(store::Table::kLock, Key(rest), EncodeLockRow(before));
+    tables_.Erase(store::Table::kLock, Key(rest), EncodeFieldsRow(before));
   }
 
  private:

@@ -8,14 +8,17 @@ namespace {
 
 constexpr std::uint64_t kLeaseBytes = 64;  // as etcd estimates
 
-// `end` ends some of these leases or sessions: their keys go in one revision, then their locks pass on.
+// `end` ends some of these leases or sessions: their keys go in one revision, then their znodes, then their locks pass
+// on.
 template <typename End>
 auto EndSessions(const std::vector<std::int64_t>& ids, const Execution& run, End end) {
   run.state.timeline->Begin();
   auto response = end();
   run.CommitKeys();
   for (const std::int64_t id : ids) {
-    if (!run.state.sessions.Exists(id)) run.state.locks.OnSessionEnded(id);
+    if (run.state.sessions.Exists(id)) continue;
+    EndZnodeSession(SessionId(static_cast<std::uint64_t>(id)), run);
+    run.state.locks.OnSessionEnded(id);
   }
   run.SettleLocks();
   return response;

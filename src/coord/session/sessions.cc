@@ -15,6 +15,7 @@ using store::Table;
 constexpr std::uint64_t kNsPerSecond = 1'000'000'000;
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kMsPerSecond = 1'000;
+constexpr std::uint64_t kSequenceLeap = std::uint64_t{1} << 32;  // more commands than can be under way
 
 std::string EncodeId(std::int64_t lease) {
   Writer w;
@@ -154,6 +155,19 @@ RenewSessionsResponse Sessions::Renew(const RenewSessionsRequest& request, std::
     response.alive.push_back(id);
   }
   return response;
+}
+
+Result<std::uint64_t> Sessions::Move(SessionId id, std::uint64_t ttl_ms, std::uint64_t now_ns) {
+  if (ttl_ms < kSessionTtlMinMs || ttl_ms > kSessionTtlMaxMs) return errors::SessionTtlOutOfRange();
+  const std::optional<Found> found = FindKind(Number(id), Kind::kNative);
+  if (!found) return errors::SessionNotFound(id);
+  Session& session = *(*found)->second;
+  const std::string before = EncodeSession(session);
+  session.ttl_ms = ttl_ms;
+  session.last_sequence += kSequenceLeap;
+  tables_.Replace(Table::kSession, EncodeId(Number(id)), before, Bytes(EncodeSession(session)));
+  Prolong(*found, now_ns);
+  return session.last_sequence;
 }
 
 Status Sessions::CheckTurn(SessionId id, std::uint64_t sequence) const {

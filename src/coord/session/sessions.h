@@ -11,7 +11,8 @@
 //  1. A key is attached to at most one session, the one that the key's newest record names.
 //  2. Deadlines are cluster time. A session ends only by a logged command: revocation, or expiry that found
 //     deadline <= cluster time when it was applied.
-//  3. The commands of a native session have their turn in the order of their sequence numbers, each once, none skipped.
+//  3. The commands of a native session have their turn in the order of their sequence numbers, each once, none skipped
+//     but by Move.
 #pragma once
 
 #include <cstdint>
@@ -59,6 +60,9 @@ class Sessions {
   // As Revoke, for a native session.
   Result<CloseSessionResponse> Close(const CloseSessionRequest& request);
   RenewSessionsResponse Renew(const RenewSessionsRequest& request, std::uint64_t now_ns);
+  // Renews a native session, with another TTL, and passes over all its commands that can be under way. Returns the
+  // number that counts as its last from now on.
+  Result<std::uint64_t> Move(SessionId id, std::uint64_t ttl_ms, std::uint64_t now_ns);
   // Whether it is the turn of command `sequence` of `id`. Not so: the session is not there, the command had its turn
   // before, or its predecessor has not had one.
   Status CheckTurn(SessionId id, std::uint64_t sequence) const;

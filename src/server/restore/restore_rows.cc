@@ -47,7 +47,7 @@ void RestoreRows::InsertTokenBound(std::vector<SnapshotRow>* out) {
   has_locks_ = true;
   out->push_back({static_cast<std::uint8_t>(Table::kLock),
                   std::string(1, static_cast<char>(coord::LockRow::kForgotten)),
-                  Bytes(coord::EncodeLockRow(revision_))});
+                  Bytes(coord::EncodeFieldsRow(revision_))});
   hash_change_ += HashOf(out->back());
 }
 

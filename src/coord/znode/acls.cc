@@ -1,0 +1,94 @@
+#include "coord/znode/acls.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "coord/znode/rows.h"
+
+namespace quorate::coord {
+namespace {
+
+// Takes `before` and a number up to `most` from the front of `text`.
+std::optional<std::uint32_t> TakeNumber(std::string_view before, std::uint32_t most, std::string_view* text) {
+  if (!text->starts_with(before)) return std::nullopt;
+  std::uint32_t number = 0;
+  const auto [end, error] = std::from_chars(text->data() + before.size(), text->data() + text->size(), number);
+  text->remove_prefix(static_cast<std::size_t>(end - text->data()));
+  return error == std::errc() && number <= most ? std::optional(number) : std::nullopt;
+}
+
+bool IsMeant(const AclId& shown, const AclId& named) {
+  if (shown.scheme != named.scheme) return false;
+  if (shown.scheme != "ip") return shown.id == named.id || (shown.scheme == "sasl" && shown.id == "super");
+  const std::optional<Subnet> host = Subnet::Parse(shown.id);
+  const std::optional<Subnet> net = Subnet::Parse(named.id);
+  return host && net && ((host->address ^ net->address) & net->mask) == 0;
+}
+
+}  // namespace
+
+std::optional<Subnet> Subnet::Parse(std::string_view text) {
+  std::uint32_t address = 0;
+  for (const std::string_view before : {"", ".", ".", "."}) {
+    const std::optional<std::uint32_t> byte = TakeNumber(before, 255, &text);
+    if (!byte) return std::nullopt;
+    address = address << 8 | *byte;
+  }
+  const std::optional<std::uint32_t> bits = text.empty() ? 32 : TakeNumber("/", 32, &text);
+  if (!bits || !text.empty()) return std::nullopt;
+  return Subnet{address, static_cast<std::uint32_t>(~std::uint64_t{0} << (32 - *bits))};
+}
+
+bool Allows(const Acl& acl, const ZnodeCaller& caller, std::uint32_t permissions) {
+  if (acl.empty() || caller.super) return true;
+  return std::ranges::any_of(acl, [&](const AclEntry& entry) {
+    if ((entry.permissions & permissions) == 0) return false;
+    return (entry.who.scheme == "world" && entry.who.id == "anyone") ||
+           std::ranges::any_of(caller.ids, [&](const AclId& shown) { return IsMeant(shown, entry.who); });
+  });
+}
+
+bool Acls::Load(std::string_view number, std::string_view row) {
+  Reader key(number);
+  std::optional<Acl> acl = DecodeFieldsRow<Acl>(row);
+  if (acl) Add(key.GetOrdered64(), std::string(row), *std::move(acl));
+  return acl && key.Done();
+}
+
+void Acls::Add(std::uint64_t number, std::string row, Acl acl) {
+  bytes_ += row.size();
+  numbers_.emplace(std::move(row), number);
+  lists_[number].acl = std::make_shared<const Acl>(std::move(acl));
+}
+
+std::uint64_t Acls::Intern(const Acl& acl) {
+  if (acl.empty()) return 0;
+  std::string row = EncodeFieldsRow(acl);
+  if (const auto known = numbers_.find(row); known != numbers_.end()) return known->second;
+  const std::uint64_t number = lists_.empty() ? 1 : lists_.rbegin()->first + 1;
+  tables_.Insert(store::Table::kZnode, RowKey(ZnodeRow::kAcl, OrderedNumber(number)), Bytes::Copy(row));
+  Add(number, std::move(row), acl);
+  return number;
+}
+
+void Acls::CountUse(std::uint64_t number, int change) {
+  if (number == 0) return;
+  std::int64_t& uses = lists_.at(number).uses;
+  uses += change;
+  if (uses == 0) perhaps_unused_.push_back(number);
+}
+
+void Acls::Sweep() {
+  for (const std::uint64_t number : std::exchange(perhaps_unused_, {})) {
+    const auto list = lists_.find(number);
+    if (list == lists_.end() || list->second.uses != 0) continue;
+    const std::string row = EncodeFieldsRow(*list->second.acl);
+    tables_.Erase(store::Table::kZnode, RowKey(ZnodeRow::kAcl, OrderedNumber(number)), row);
+    bytes_ -= row.size();
+    numbers_.erase(row);
+    lists_.erase(list);
+  }
+}
+
+}  // namespace quorate::coord

@@ -1,0 +1,36 @@
+// ZnodeChores: on the leader, what znodes need without anybody asking: the end of containers and TTL nodes, and a whole
+// time-out for every session when it begins to lead, since their clients may have to find another member first.
+//
+// Owned by Machine. Thread rule: the owner's thread. Local to a member: what it asks for goes through the log.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "coord/command.h"
+#include "coord/znode/tree.h"
+
+namespace quorate::coord {
+
+// Whether it is a container or TTL node whose time has come. `now_ns` is cluster time.
+bool IsOver(const ZnodeTree& tree, std::string_view path, std::uint64_t now_ns);
+
+class ZnodeChores {
+ public:
+  explicit ZnodeChores(std::uint64_t reap_every_ns) : reap_every_ns_(reap_every_ns) {}
+
+  void Reset(std::uint64_t monotonic_ns);  // leadership began
+  // Once after that, and before any expiry.
+  std::vector<Command> Reprieve(const ZnodeTree& tree);
+  void AddDue(const ZnodeTree& tree, std::uint64_t now_ns, std::uint64_t monotonic_ns, std::vector<Command>* due);
+
+ private:
+  const std::uint64_t reap_every_ns_;
+  std::uint64_t next_round_ns_ = 0;
+  std::string next_path_;  // of the round that is under way
+  bool reprieved_ = false;
+};
+
+}  // namespace quorate::coord

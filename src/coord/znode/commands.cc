@@ -1,0 +1,92 @@
+#include "coord/znode/commands.h"
+
+#include <array>
+#include <charconv>
+#include <string>
+
+#include "coord/errors.h"
+#include "coord/znode/chores.h"
+#include "coord/znode/paths.h"
+#include "coord/znode/transaction.h"
+
+namespace quorate::coord {
+
+std::uint64_t AddsBytes(const WriteZnodes& write) {
+  std::uint64_t bytes = 0;
+  for (const ZnodeOp& op : write.ops) {
+    const bool creates = op.type == ZnodeOp::Type::kCreate || op.type == ZnodeOp::Type::kCreateIfAbsent;
+    bytes += (creates ? op.path.size() : 0) + op.data.size();
+    for (const AclEntry& entry : op.acl) bytes += entry.who.scheme.size() + entry.who.id.size();
+  }
+  return bytes;
+}
+
+Result<ZnodesWritten> Execute(const WriteZnodes& write, const Execution& run) {
+  if (!run.state.znodes.sessions().contains(run.envelope.session)) return errors::SessionNotFound(run.envelope.session);
+  ZnodeTransaction transaction(run);
+  ZnodesWritten written;
+  for (const ZnodeOp& op : write.ops) {
+    written.code = transaction.Run(write, op, &written.results.emplace_back());
+    if (written.code == ZnodeCode::kOk) continue;
+    written.results.pop_back();
+    transaction.Rollback();
+    return written;
+  }
+  transaction.Commit();
+  return written;
+}
+
+Result<ZnodeSessionAttached> Execute(const OpenZnodeSession& open, const Execution& run) {
+  ZnodeTree& tree = run.state.znodes;
+  if (tree.importing()) return Status::Unavailable("quorate: the znodes are being imported");
+  RETURN_IF_ERROR(run.state.sessions.Open({open.id, open.ttl_ms}, run.now_ns()).status());
+  tree.Plant();
+  tree.AddSession(open.id, open.password);
+  return ZnodeSessionAttached{};
+}
+
+Result<ZnodeSessionAttached> Execute(const AttachZnodeSession& attach, const Execution& run) {
+  if (!run.state.znodes.sessions().contains(attach.id)) return errors::SessionNotFound(attach.id);
+  const Result<std::uint64_t> sequence = run.state.sessions.Move(attach.id, attach.ttl_ms, run.now_ns());
+  if (!sequence.ok()) return sequence.status();
+  run.znode_feed.NoteDetached(attach.id);
+  return ZnodeSessionAttached{*sequence};
+}
+
+Result<ZnodesChanged> Execute(const ReapZnodes& reap, const Execution& run) {
+  ZnodeTransaction transaction(run);
+  ZnodesChanged reaped;
+  for (const std::string& path : reap.paths) {
+    if (!IsOver(run.state.znodes, path, run.now_ns())) continue;
+    transaction.Remove(path);
+    ++reaped.count;
+  }
+  transaction.Commit();
+  return reaped;
+}
+
+Result<ZnodesChanged> Execute(const SetZnodeConfig& config, const Execution& run) {
+  run.state.znodes.Plant();
+  std::optional<Znode> node = run.state.znodes.Find(kConfigZnode);
+  if (!node || (config.if_mzxid != kAnyVersion && config.if_mzxid != node->mzxid)) return ZnodesChanged{0};
+  ZnodeTransaction transaction(run);
+  std::array<char, sizeof "7fffffffffffffff"> version{};
+  std::to_chars(version.begin(), version.end(), transaction.zxid(), 16);
+  node->version = -1;  // ZooKeeper's stays so
+  node->null_data = false;
+  transaction.Overwrite(kConfigZnode, &*node, config.servers + "version=" + version.data());
+  transaction.Commit();
+  return ZnodesChanged{1};
+}
+
+void EndZnodeSession(SessionId id, const Execution& run) {
+  ZnodeTree& tree = run.state.znodes;
+  if (!tree.sessions().contains(id)) return;
+  ZnodeTransaction transaction(run);
+  for (const std::string& path : tree.EphemeralsOf(id)) transaction.Remove(path);
+  transaction.Commit();
+  tree.RemoveSession(id);
+  run.znode_feed.NoteDetached(id);
+}
+
+}  // namespace quorate::coord

@@ -1,0 +1,73 @@
+// The commands of znodes and their sessions: their rules, encoding and execution (coord/families.h). etcd's users have
+// no say here but in imports: znodes have ACLs.
+#pragma once
+
+#include <cstdint>
+#include <tuple>
+
+#include "base/result.h"
+#include "coord/kind.h"
+#include "coord/znode/types.h"
+
+namespace quorate::coord {
+
+struct Execution;
+
+template <class Body, class Response, std::uint8_t kNumber, Caller kCaller = Caller::kServer>
+using ZnodeKind = Kind<Body, Response, KindRules{.number = kNumber, .caller = kCaller, .level = kZnodesLevel}>;
+
+using ZnodeKinds = Kinds<
+    Kind<WriteZnodes, ZnodesWritten,
+         KindRules{.number = 80, .caller = Caller::kServer, .level = kZnodesLevel, .needs_agreeing_members = true}>,
+    ZnodeKind<OpenZnodeSession, ZnodeSessionAttached, 81>, ZnodeKind<AttachZnodeSession, ZnodeSessionAttached, 82>,
+    ZnodeKind<ReapZnodes, ZnodesChanged, 83>, ZnodeKind<SetZnodeConfig, ZnodesChanged, 84>,
+    ZnodeKind<ImportZnodes, ZnodesChanged, 85, Caller::kAdmin>>;
+
+template <>
+inline constexpr auto kFields<AclId> = std::tuple(&AclId::scheme, &AclId::id);
+template <>
+inline constexpr auto kFields<AclEntry> = std::tuple(&AclEntry::permissions, &AclEntry::who);
+template <>
+inline constexpr auto kFields<ZnodeCaller> = std::tuple(&ZnodeCaller::ids, &ZnodeCaller::super);
+template <>
+inline constexpr auto kFields<ZnodeOp> =
+    std::tuple(&ZnodeOp::type, &ZnodeOp::path, &ZnodeOp::data, &ZnodeOp::null_data, &ZnodeOp::version, &ZnodeOp::acl,
+               &ZnodeOp::lifetime, &ZnodeOp::sequential, &ZnodeOp::limit, &ZnodeOp::refusal);
+template <>
+inline constexpr auto kFields<WriteZnodes> =
+    std::tuple(&WriteZnodes::ops, &WriteZnodes::caller, &WriteZnodes::enforce_quotas);
+template <>
+inline constexpr auto kFields<OpenZnodeSession> =
+    std::tuple(&OpenZnodeSession::id, &OpenZnodeSession::ttl_ms, &OpenZnodeSession::password);
+template <>
+inline constexpr auto kFields<AttachZnodeSession> = std::tuple(&AttachZnodeSession::id, &AttachZnodeSession::ttl_ms);
+template <>
+inline constexpr auto kFields<ReapZnodes> = std::tuple(&ReapZnodes::paths);
+template <>
+inline constexpr auto kFields<SetZnodeConfig> = std::tuple(&SetZnodeConfig::servers, &SetZnodeConfig::if_mzxid);
+template <>
+inline constexpr auto kFields<ZnodeStat> =
+    std::tuple(&ZnodeStat::czxid, &ZnodeStat::mzxid, &ZnodeStat::ctime, &ZnodeStat::mtime, &ZnodeStat::version,
+               &ZnodeStat::cversion, &ZnodeStat::aversion, &ZnodeStat::ephemeral_owner, &ZnodeStat::pzxid);
+template <>
+inline constexpr auto kFields<ImportedZnode> =
+    std::tuple(&ImportedZnode::path, &ImportedZnode::data, &ImportedZnode::null_data, &ImportedZnode::acl,
+               &ImportedZnode::lifetime, &ImportedZnode::ttl_ms, &ImportedZnode::stat);
+template <>
+inline constexpr auto kFields<ImportZnodes> = std::tuple(
+    &ImportZnodes::begins, &ImportZnodes::erase, &ImportZnodes::put, &ImportZnodes::sessions, &ImportZnodes::ends_at);
+
+std::uint64_t AddsBytes(const WriteZnodes& write);
+std::uint64_t AddsBytes(const ImportZnodes& step);
+
+Result<ZnodesWritten> Execute(const WriteZnodes& write, const Execution& run);
+Result<ZnodeSessionAttached> Execute(const OpenZnodeSession& open, const Execution& run);
+Result<ZnodeSessionAttached> Execute(const AttachZnodeSession& attach, const Execution& run);
+Result<ZnodesChanged> Execute(const ReapZnodes& reap, const Execution& run);
+Result<ZnodesChanged> Execute(const SetZnodeConfig& config, const Execution& run);
+Result<ZnodesChanged> Execute(const ImportZnodes& step, const Execution& run);
+
+// A session of any kind has ended: its ephemeral znodes go, under one zxid.
+void EndZnodeSession(SessionId id, const Execution& run);
+
+}  // namespace quorate::coord

@@ -1,0 +1,32 @@
+#include "coord/znode/feed.h"
+
+#include <utility>
+
+#include "coord/state.h"
+
+namespace quorate::coord {
+
+const ZnodeTree& ZnodeFeed::tree() const {
+  return state_->znodes;
+}
+
+Revision ZnodeFeed::revision() const {
+  return state_->timeline->revision();
+}
+
+std::optional<std::uint64_t> ZnodeFeed::LastSequence(SessionId session) const {
+  return state_->sessions.LastSequence(session);
+}
+
+void ZnodeFeed::TellListener(const Envelope& envelope, const CommandOutcome& outcome) {
+  for (const ZnodeEvent& event : std::exchange(events_, {})) listener_->OnEvent(event);
+  if (envelope.session) listener_->OnExecuted(envelope.session, envelope.sequence, outcome);
+  for (const SessionId session : std::exchange(detached_, {})) listener_->OnDetached(session);
+}
+
+void ZnodeFeed::Rebase(const State& state) {
+  state_ = &state;
+  if (listener_ != nullptr) listener_->OnReplaced();
+}
+
+}  // namespace quorate::coord

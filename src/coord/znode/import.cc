@@ -1,0 +1,105 @@
+// The execution of ImportZnodes: znodes are taken as they are given, with another server's zxids and counters.
+#include <string>
+#include <vector>
+
+#include "coord/lock/texts.h"
+#include "coord/znode/commands.h"
+#include "coord/znode/paths.h"
+#include "coord/znode/transaction.h"
+
+namespace quorate::coord {
+namespace {
+
+constexpr std::uint64_t kBuiltInZnodes = 4;
+constexpr std::uint64_t kNsPerMs = 1'000'000;
+constexpr Revision kLiftedRevisionMax = Revision{1} << 62;
+
+Status CheckStep(const ImportZnodes& step, const ZnodeTree& tree) {
+  if (step.ends_at < 0 || step.ends_at > kLiftedRevisionMax || (step.ends_at == 0 && !step.sessions.empty())) {
+    return Status::InvalidArgument("quorate: an import ends at a zxid below 2^62, and sessions come with its end");
+  }
+  if (tree.importing()) return {};
+  if (!step.begins) return Status::FailedPrecondition("quorate: no import of znodes is under way");
+  if (tree.size() <= kBuiltInZnodes && tree.sessions().empty()) return {};
+  return Status::FailedPrecondition("quorate: an import needs an empty tree, and this cluster has znodes or sessions");
+}
+
+void EraseSubtree(std::string_view top, ZnodeTree* tree) {
+  for (const std::string& path : tree->Subtree(top)) {
+    if (!IsBuiltIn(path)) tree->Erase(path);
+  }
+}
+
+bool FitsIn(const ImportedZnode& node, const ZnodeTree& tree) {
+  if (!IsValidPath(node.path) || node.lifetime > Lifetime::kTtl) return false;
+  if (IsBuiltIn(node.path)) return node.lifetime == Lifetime::kPersistent;
+  const std::optional<Znode> parent = tree.Find(ParentOf(node.path));
+  return parent && parent->lifetime != Lifetime::kEphemeral &&
+         (node.lifetime != Lifetime::kEphemeral || tree.ChildrenOf(node.path).empty());
+}
+
+void PutImported(const ImportedZnode& imported, const Execution& run) {
+  ZnodeTree& tree = run.state.znodes;
+  const ZnodeStat& stat = imported.stat;
+  const Znode node{.lifetime = imported.lifetime,
+                   .czxid = stat.czxid,
+                   .mzxid = stat.mzxid,
+                   .ctime = stat.ctime,
+                   .mtime = stat.mtime,
+                   .version = stat.version,
+                   .aversion = stat.aversion,
+                   .acl = tree.Intern(imported.acl),
+                   .owner = stat.ephemeral_owner,
+                   .ttl_ms = imported.ttl_ms,
+                   .written_ms = run.now_ns() / kNsPerMs,
+                   .null_data = imported.null_data,
+                   .data = imported.data};
+  tree.Put(imported.path, node);
+  const ChildCounts has = tree.CountsOf(imported.path, node);
+  if (has.created != stat.cversion || has.pzxid != stat.pzxid) {
+    tree.SetCounts(imported.path, {stat.cversion, stat.pzxid});
+  }
+}
+
+// A session that cannot be opened is one that has expired: its client is told so.
+void EndImport(const ImportZnodes& step, const Execution& run) {
+  const ZnodeTree& tree = run.state.znodes;
+  for (const OpenZnodeSession& session : step.sessions) (void)Execute(session, run);
+  run.watches.OnApplied(run.state.timeline->LiftRevision(step.ends_at), {});
+  std::vector<std::string> orphans;
+  for (const auto& [owner, path] : tree.ephemerals()) {
+    if (!tree.sessions().contains(SessionId(static_cast<std::uint64_t>(owner)))) orphans.push_back(path);
+  }
+  ZnodeTransaction transaction(run);
+  for (const std::string& path : orphans) transaction.Remove(path);
+  transaction.Commit();
+}
+
+}  // namespace
+
+std::uint64_t AddsBytes(const ImportZnodes& step) {
+  std::uint64_t bytes = 0;
+  for (const ImportedZnode& node : step.put) bytes += node.path.size() + node.data.size();
+  return bytes;
+}
+
+Result<ZnodesChanged> Execute(const ImportZnodes& step, const Execution& run) {
+  ZnodeTree& tree = run.state.znodes;
+  RETURN_IF_ERROR(CheckStep(step, tree));
+  tree.Plant();
+  if (step.begins) EraseSubtree("/", &tree);
+  for (const std::string& path : step.erase) EraseSubtree(path, &tree);
+  for (const ImportedZnode& node : step.put) {
+    if (!FitsIn(node, tree)) {
+      tree.Rollback();
+      return Status::InvalidArgument("quorate: the tree has no place for znode " + QuoteKey(node.path));
+    }
+    PutImported(node, run);
+  }
+  tree.Commit();
+  tree.SetImporting(step.ends_at == 0);
+  if (step.ends_at != 0) EndImport(step, run);
+  return ZnodesChanged{tree.size()};
+}
+
+}  // namespace quorate::coord

@@ -1,0 +1,65 @@
+#include "coord/znode/rows.h"
+
+#include <utility>
+
+namespace quorate::coord {
+namespace {
+
+// The first byte. Every znode is in memory as its row, so each byte counts.
+constexpr std::uint8_t kLifetimeBits = 0x03;
+constexpr std::uint8_t kNullDataBit = 0x04;
+constexpr std::uint8_t kChangedBit = 0x08;  // since its creation: versions, mzxid and mtime follow
+constexpr std::uint8_t kFormatBits = 0xf0;
+constexpr std::uint8_t kZnodeFormat = 0x10;
+constexpr std::size_t kUsualHeadBytes = 48;
+
+}  // namespace
+
+std::string EncodeZnode(const Znode& node) {
+  const bool changed = node.mzxid != node.czxid || node.mtime != node.ctime || node.version != 0 || node.aversion != 0;
+  Writer out(kUsualHeadBytes + node.data.size());
+  out.Put8(kZnodeFormat | static_cast<std::uint8_t>(node.lifetime) | (node.null_data ? kNullDataBit : 0) |
+           (changed ? kChangedBit : 0));
+  out.PutSigned(node.czxid);
+  out.PutSigned(node.ctime);
+  out.PutVarint(node.acl);
+  if (changed) {
+    out.PutSigned(node.mzxid);
+    out.PutSigned(node.mtime);
+    out.PutSigned(node.version);
+    out.PutSigned(node.aversion);
+  }
+  if (node.lifetime == Lifetime::kEphemeral) out.PutSigned(node.owner);
+  if (node.lifetime == Lifetime::kTtl) {
+    out.PutVarint(node.ttl_ms);
+    out.PutVarint(node.written_ms);
+  }
+  out.PutRaw(node.data);
+  return std::move(out).Take();
+}
+
+std::optional<Znode> DecodeZnode(std::string_view row) {
+  Reader in(row);
+  const std::uint8_t head = in.Get8();
+  Znode node;
+  node.lifetime = static_cast<Lifetime>(head & kLifetimeBits);
+  node.null_data = (head & kNullDataBit) != 0;
+  node.mzxid = node.czxid = in.GetSigned();
+  node.mtime = node.ctime = in.GetSigned();
+  node.acl = in.GetVarint();
+  if ((head & kChangedBit) != 0) {
+    node.mzxid = in.GetSigned();
+    node.mtime = in.GetSigned();
+    node.version = static_cast<std::int32_t>(in.GetSigned());
+    node.aversion = static_cast<std::int32_t>(in.GetSigned());
+  }
+  if (node.lifetime == Lifetime::kEphemeral) node.owner = in.GetSigned();
+  if (node.lifetime == Lifetime::kTtl) {
+    node.ttl_ms = in.GetVarint();
+    node.written_ms = in.GetVarint();
+  }
+  node.data = in.rest();
+  return in.ok() && (head & kFormatBits) == kZnodeFormat ? std::optional(node) : std::nullopt;
+}
+
+}  // namespace quorate::coord

@@ -1,0 +1,223 @@
+#include "coord/znode/transaction.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdio>
+#include <string>
+
+#include "coord/znode/paths.h"
+
+namespace quorate::coord {
+namespace {
+
+constexpr std::int64_t kNsPerMs = 1'000'000;
+
+// Counters wrap round, as Java's do.
+std::int32_t Successor(std::int32_t counter) {
+  return static_cast<std::int32_t>(static_cast<std::uint32_t>(counter) + 1);
+}
+
+std::string SequenceSuffix(std::int32_t number) {
+  std::array<char, sizeof "-2147483648"> text{};
+  (void)std::snprintf(text.data(), text.size(), "%010d", number);
+  return text.data();
+}
+
+bool Expects(const ZnodeOp& op, std::int32_t version) {
+  return op.version == kAnyVersion || op.version == version;
+}
+
+}  // namespace
+
+ZnodeCode ZnodeTransaction::Run(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
+  if (op.refusal != ZnodeCode::kOk) return op.refusal;
+  switch (op.type) {
+    case ZnodeOp::Type::kCreate:
+    case ZnodeOp::Type::kCreateIfAbsent:
+      return Create(write, op, result);
+    case ZnodeOp::Type::kDelete:
+      return Delete(write, op);
+    case ZnodeOp::Type::kDeleteTree:
+      return DeleteTree(write, op);
+    case ZnodeOp::Type::kSetData:
+      return SetData(write, op, result);
+    case ZnodeOp::Type::kSetAcl:
+      return SetAcl(write, op, result);
+    case ZnodeOp::Type::kCheck:
+      return Check(write, op, result);
+    case ZnodeOp::Type::kCheckAbsent:
+      return CheckAbsent(write, op);
+  }
+  return ZnodeCode::kUnimplemented;
+}
+
+ZnodeCode ZnodeTransaction::Create(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
+  if (!NamesParent(op.path) || op.lifetime > Lifetime::kTtl) return ZnodeCode::kBadArguments;
+  const std::string_view above = ParentOf(op.path);
+  Znode parent;
+  if (const ZnodeCode code = Open(write, above, AclEntry::kCreate, &parent); code != ZnodeCode::kOk) return code;
+  const std::int32_t created = tree_.CountsOf(above, parent).created;
+  const std::string& path = result->path = op.sequential ? op.path + SequenceSuffix(created) : op.path;
+  if (!IsValidPath(path)) return ZnodeCode::kBadArguments;
+  if (tree_.Find(path)) return op.type == ZnodeOp::Type::kCreate ? ZnodeCode::kNodeExists : ZnodeCode::kOk;
+  if (parent.lifetime == Lifetime::kEphemeral) return ZnodeCode::kNoChildrenForEphemerals;
+  const ZnodeQuotas::Use more{1, std::ssize(op.data)};
+  if (write.enforce_quotas && quotas_.WouldExceed(path, more)) return ZnodeCode::kQuotaExceeded;
+  if (IsFenced(path)) return ZnodeCode::kNoAuth;
+
+  Znode node{.lifetime = op.lifetime,
+             .czxid = zxid_,
+             .acl = tree_.Intern(op.acl),
+             .ttl_ms = op.limit,
+             .null_data = op.null_data,
+             .data = op.data};
+  if (op.lifetime == Lifetime::kEphemeral) node.owner = static_cast<std::int64_t>(run_.envelope.session.value);
+  Stamp(&node);
+  node.ctime = node.mtime;
+  tree_.Put(path, node);
+  tree_.SetCounts(above, {Successor(created), zxid_});
+  result->stat = tree_.StatOf(path, node);
+  quotas_.OnCreated(path);
+  quotas_.Count(path, more);
+  Note(ZnodeEvent::Type::kCreated, path, node);
+  Note(ZnodeEvent::Type::kChildrenChanged, above, parent);
+  return ZnodeCode::kOk;
+}
+
+ZnodeCode ZnodeTransaction::Delete(const WriteZnodes& write, const ZnodeOp& op) {
+  if (!NamesParent(op.path) || IsBuiltIn(op.path)) return ZnodeCode::kBadArguments;
+  Znode parent;
+  const ZnodeCode code = Open(write, ParentOf(op.path), AclEntry::kDelete, &parent);
+  if (code != ZnodeCode::kOk) return code;
+  const std::optional<Znode> node = tree_.Find(op.path);
+  if (!node) return ZnodeCode::kNoNode;
+  if (!Expects(op, node->version)) return ZnodeCode::kBadVersion;
+  if (!tree_.ChildrenOf(op.path).empty()) return ZnodeCode::kNotEmpty;
+  if (IsFenced(op.path)) return ZnodeCode::kNoAuth;
+  Remove(op.path);
+  return ZnodeCode::kOk;
+}
+
+ZnodeCode ZnodeTransaction::DeleteTree(const WriteZnodes& write, const ZnodeOp& op) {
+  if (!IsValidPath(op.path) || IsBuiltIn(op.path)) return ZnodeCode::kBadArguments;
+  if (tree_.Find(op.path) && tree_.CountBelow(op.path) >= op.limit) return ZnodeCode::kNotEmpty;
+  for (const std::string& path : tree_.Subtree(op.path)) {
+    if (const ZnodeCode code = Delete(write, {.path = path}); code != ZnodeCode::kOk) return code;
+  }
+  return ZnodeCode::kOk;
+}
+
+void ZnodeTransaction::Remove(std::string_view path) {
+  const std::string_view above = ParentOf(path);
+  const Znode node = tree_.Find(path).value_or(Znode());
+  const Znode parent = tree_.Find(above).value_or(Znode());
+  tree_.Erase(path);
+  tree_.SetCounts(above, {tree_.CountsOf(above, parent).created, zxid_});
+  quotas_.Count(path, {-1, -std::ssize(node.data)});
+  Note(ZnodeEvent::Type::kDeleted, path, node);
+  Note(ZnodeEvent::Type::kChildrenChanged, above, parent);
+}
+
+ZnodeCode ZnodeTransaction::SetData(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
+  if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
+  Znode node;
+  if (const ZnodeCode code = Open(write, op.path, AclEntry::kWrite, &node); code != ZnodeCode::kOk) return code;
+  if (write.enforce_quotas && quotas_.WouldExceed(op.path, {0, std::ssize(op.data) - std::ssize(node.data)})) {
+    return ZnodeCode::kQuotaExceeded;
+  }
+  if (!Expects(op, node.version)) return ZnodeCode::kBadVersion;
+  if (IsFenced(op.path)) return ZnodeCode::kNoAuth;
+  node.version = Successor(node.version);
+  node.null_data = op.null_data;
+  Overwrite(op.path, &node, op.data);
+  result->stat = tree_.StatOf(op.path, node);
+  return ZnodeCode::kOk;
+}
+
+void ZnodeTransaction::Overwrite(std::string_view path, Znode* node, std::string_view data) {
+  quotas_.Count(path, {0, std::ssize(data) - std::ssize(node->data)});
+  node->data = data;
+  Stamp(node);
+  tree_.Put(path, *node);
+  Note(ZnodeEvent::Type::kDataChanged, path, *node);
+}
+
+ZnodeCode ZnodeTransaction::SetAcl(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
+  if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
+  Znode node;
+  if (const ZnodeCode code = Open(write, op.path, AclEntry::kAdmin, &node); code != ZnodeCode::kOk) return code;
+  if (!Expects(op, node.aversion)) return ZnodeCode::kBadVersion;
+  if (IsFenced(op.path)) return ZnodeCode::kNoAuth;
+  node.aversion = Successor(node.aversion);
+  node.acl = tree_.Intern(op.acl);
+  tree_.Put(op.path, node);
+  changed_ = true;
+  result->stat = tree_.StatOf(op.path, node);
+  return ZnodeCode::kOk;
+}
+
+ZnodeCode ZnodeTransaction::Check(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
+  if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
+  const std::string_view name = LastPartOf(op.path);
+  if (name.starts_with(kFenceZnodePrefix)) return ShowToken(name.substr(kFenceZnodePrefix.size()));
+  Znode node;
+  if (const ZnodeCode code = Open(write, op.path, AclEntry::kRead, &node); code != ZnodeCode::kOk) return code;
+  result->stat = tree_.StatOf(op.path, node);
+  return Expects(op, node.version) ? ZnodeCode::kOk : ZnodeCode::kBadVersion;
+}
+
+ZnodeCode ZnodeTransaction::CheckAbsent(const WriteZnodes& write, const ZnodeOp& op) {
+  if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
+  Znode parent;
+  if (Open(write, ParentOf(op.path), AclEntry::kRead, &parent) == ZnodeCode::kNoAuth) return ZnodeCode::kNoAuth;
+  const std::optional<Znode> node = tree_.Find(op.path);
+  return node && Expects(op, node->version) ? ZnodeCode::kNodeExists : ZnodeCode::kOk;
+}
+
+ZnodeCode ZnodeTransaction::ShowToken(std::string_view digits) {
+  Revision token = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), token);
+  if (std::to_string(token) != digits) return ZnodeCode::kBadArguments;
+  const Ticket* holder = run_.state.locks.FindHolder(token);
+  if (holder == nullptr) return ZnodeCode::kBadVersion;
+  const Fence fence{.lock = holder->lock, .granted = token};
+  if (std::find(shown_.begin(), shown_.end(), fence) == shown_.end()) shown_.push_back(fence);
+  return ZnodeCode::kOk;
+}
+
+ZnodeCode ZnodeTransaction::Open(const WriteZnodes& write, std::string_view path, std::uint32_t permission,
+                                 Znode* node) const {
+  const std::optional<Znode> found = tree_.Find(path);
+  if (!found) return ZnodeCode::kNoNode;
+  *node = *found;
+  return Allows(*tree_.AclOf(*node), write.caller, permission) ? ZnodeCode::kOk : ZnodeCode::kNoAuth;
+}
+
+bool ZnodeTransaction::IsFenced(std::string_view path) const {
+  return !run_.state.guards.empty() && !run_.state.fencing.AdmitsZnode(path, shown_);
+}
+
+void ZnodeTransaction::Stamp(Znode* node) const {
+  node->mzxid = zxid_;
+  node->mtime = run_.envelope.wall_time_ns / kNsPerMs;
+  node->written_ms = run_.now_ns() / kNsPerMs;
+}
+
+void ZnodeTransaction::Note(ZnodeEvent::Type type, std::string_view path, const Znode& node) {
+  changed_ = true;
+  run_.znode_feed.Note(type, path, tree_.AclOf(node));
+}
+
+void ZnodeTransaction::Commit() {
+  quotas_.Commit();
+  tree_.Commit();
+  if (changed_) run_.watches.OnApplied(run_.state.timeline->TakeRevision(), {});
+}
+
+void ZnodeTransaction::Rollback() {
+  tree_.Rollback();
+  run_.znode_feed.ForgetEvents();
+}
+
+}  // namespace quorate::coord
