@@ -101,7 +101,7 @@ void ReadByKind(CLI::App& app) {
   const bool serves = IsServe(app);  // server::Validate reads its texts, those of --config among them
   for (CLI::Option* option : app.get_options()) {
     const std::optional<FlagKind> kind = KindOf(*option);
-    if (kind) ReadByKind(*option, serves ? FlagKind::kText : *kind);
+    if (kind) ReadByKind(*option, serves && !option->check_lname("zookeeper") ? FlagKind::kText : *kind);
   }
   for (CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) ReadByKind(*command);
 }

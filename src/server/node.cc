@@ -45,6 +45,8 @@
 #include "server/process/service_manager.h"
 #include "server/reactors/reactors.h"
 #include "server/status/leader_report.h"
+#include "server/zookeeper/port.h"
+#include "server/zookeeper/settings.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "wal/log.h"
 
@@ -102,7 +104,7 @@ class Node {
     RETURN_IF_ERROR(directory_->LogOpened(log_->fresh()));
     RETURN_IF_ERROR(OpenTransport());
     net::ServerLimits limits = LimitsFor(config_.max_request_bytes);
-    limits.max_connections = descriptors_.client_connections;
+    limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors();
     limits.connections_kept = config_.home_connections;
     limits.max_streams_per_connection = config_.max_streams;
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
@@ -153,6 +155,7 @@ class Node {
     if (etcd_) etcd_->Close();
     if (admin_listener_) admin_listener_->Close();
     if (probe_listener_) probe_listener_->Close();
+    zookeeper_.reset();
     drivers_.reset();
     host_->Close();
     return log_->Close();
@@ -311,6 +314,7 @@ class Node {
     coord::MachineOptions options;
     options.memory_bytes = config_.memory_bytes - config_.memory_bytes / kEngineCacheShare;
     options.answer_bytes_max = std::max(kAnswerBytesMin, config_.memory_bytes / kAnswerShare);
+    if (config_.zookeeper) options.reap_znodes_every_ns = config_.zookeeper->reap_every_ms * 1'000'000;
     options.open_progress = [this, said_ns = clock_.MonotonicNs()](std::uint64_t records, std::uint64_t of) mutable {
       if (clock_.MonotonicNs() < said_ns + kProgressNs) return;
       said_ns = clock_.MonotonicNs();
@@ -368,6 +372,7 @@ class Node {
     host_ = *std::move(host);
     FollowMembers();
     OpenFronts();
+    RETURN_IF_ERROR(OpenZooKeeper());
     links().Start(&host_->group());
     if (config_.databases.empty()) return Status::Ok();
     drivers_.emplace(*frontend_, reactor_);
@@ -463,6 +468,18 @@ class Node {
     fronts_.probes.Become(nullptr, *probes_, count);
     reactors_->Start(edges_, fronts_.etcd, frontend_options);
     if (etcd_) etcd_->Accept();
+  }
+
+  // Of those for clients. Each of its clients has a connection of its own, and who opens the port has it for them.
+  std::size_t ZooKeeperDescriptors() const { return config_.zookeeper ? descriptors_.client_connections * 3 / 4 : 0; }
+
+  Status OpenZooKeeper() {
+    if (!config_.zookeeper) return Status::Ok();
+    Result<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
+        {config_, *host_, *metered_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors()});
+    if (!port.ok()) return InFlag("listen-zookeeper", port.status());
+    zookeeper_ = *std::move(port);
+    return Status::Ok();
   }
 
   MetricsSources Sources() {
@@ -566,6 +583,7 @@ class Node {
   std::unique_ptr<net::Listener> etcd_;
   std::unique_ptr<net::Listener> admin_listener_;
   std::unique_ptr<net::Listener> probe_listener_;
+  std::unique_ptr<zookeeper::Port> zookeeper_;
   std::optional<Reactors> reactors_;  // last: its threads end before anything else does
 };
 

@@ -11,6 +11,7 @@
 #include "base/quantities.h"
 #include "frontend/json/writer.h"
 #include "server/config/compaction_flags.h"
+#include "server/zookeeper/settings.h"
 
 namespace quorate::server {
 namespace {
@@ -198,10 +199,23 @@ Result<std::vector<Member>> ParseInitialCluster(const ServeFlags& flags, const S
   return members;
 }
 
-Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
-  if (!flags.listen_zookeeper.empty()) {
-    return FlagError("listen-zookeeper", "this build has no ZooKeeper port; leave the flag out");
+Status SetZooKeeper(const ServeFlags& flags, ServeConfig* config) {
+  if (flags.listen_zookeeper.empty() && flags.zookeeper.empty()) return Status::Ok();
+  std::vector<HostPort> listen;
+  for (const std::string_view text : SplitList(flags.listen_zookeeper)) {
+    const Result<HostPort> address = ParseAddress(text);
+    if (!address.ok()) return FlagError("listen-zookeeper", address.status().message());
+    listen.push_back(*address);
   }
+  zookeeper::Properties properties;
+  properties.SetAll(flags.zookeeper, "--zookeeper");
+  Result<zookeeper::Settings> settings = zookeeper::ReadSettings(std::move(listen), std::move(properties));
+  if (settings.ok()) config->zookeeper = std::make_shared<const zookeeper::Settings>(*std::move(settings));
+  return settings.status();
+}
+
+Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
+  RETURN_IF_ERROR(SetZooKeeper(flags, config));
   if (!flags.listen_consul.empty()) {
     return FlagError("listen-consul", "this build has no Consul port; leave the flag out");
   }
@@ -514,6 +528,9 @@ std::string DescribePorts(const ServeConfig& config) {
   std::string shut;
   for (const ClientAddress& address : config.listen_etcd) open += ", etcd on " + address.at.ToString();
   for (const ClientAddress& address : config.listen_metrics) open += ", metrics on " + address.at.ToString();
+  if (config.zookeeper) {
+    for (const HostPort& address : config.zookeeper->listen) open += ", ZooKeeper on " + address.ToString();
+  }
   if (config.listen_etcd.empty()) shut += closed("port for clients", "listen-etcd", kDefaultEtcd);
   config.listen_admin.port != 0 ? open += ", admin on " + config.listen_admin.ToString()
                                 : shut += closed("admin port", "listen-admin", kDefaultAdmin);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,6 +20,10 @@
 #include "host/auto_compaction.h"
 
 namespace quorate::server {
+
+namespace zookeeper {
+struct Settings;
+}
 
 using env::HostPort;
 // "HOST:PORT"; an etcd-style URL, "http://HOST:PORT" or "https://HOST:PORT", is understood as well.
@@ -51,6 +56,8 @@ struct ServeFlags {  // as typed; empty = not given
   std::string advertise_etcd;
   std::string listen_admin;
   std::string listen_zookeeper;
+  std::string zookeeper;
+  std::string zoo_cfg;
   std::string listen_consul;
   std::string snapshot_rate;
   std::string log_retention;
@@ -175,6 +182,7 @@ struct ServeConfig {
   std::uint64_t election_ns = kDefaultElectionNs;  // silence of a leader this long to twice this: somebody stands
   std::string databases;  // the file that names those that take part in transactions; empty: none
   LogSetup log;
+  std::shared_ptr<const zookeeper::Settings> zookeeper;  // null: that port is closed
 };
 
 // "https://HOST:PORT" with TLS between the members, else "http://HOST:PORT".

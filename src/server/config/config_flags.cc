@@ -23,6 +23,10 @@ const std::vector<FlagSpec>& MemberFlags() {
        "where everything durable lives; made when absent", kCommon},
       {"listen-admin", &Flags::listen_admin, Kind::kText, Group::kMember, "HOST:PORT", "127.0.0.1:7070", "",
        "for /metrics, /health and the status page; closed when only --listen-etcd is given", kCommon},
+      {"listen-zookeeper", &Flags::listen_zookeeper, Kind::kList, Group::kMember, "HOST:PORT,...", "", "",
+       "for ZooKeeper's clients, who expect port 2181"},
+      {"zookeeper", &Flags::zookeeper, Kind::kList, Group::kMember, "KEY=VALUE,...", "", "",
+       "settings of that port, by their names in zoo.cfg; may be repeated"},
       {"protocol", &Flags::protocol, Kind::kText, Group::kCluster, "NAME", "raft", "",
        "raft, paxos or zab; the same on all members, for good", kCommon},
       {"initial-cluster", &Flags::initial_cluster, Kind::kList, Group::kCluster, "NAME=HOST:PORT,...", "", "",
@@ -154,8 +158,6 @@ const std::vector<FlagSpec>& LogFlags() {
        "stderr, stdout, systemd/journal, or files, which SIGHUP opens anew", kCommon},
       {"logger", &Flags::logger, Kind::kText, Group::kLog, "FORM", "text", "",
        "text, or zap: each line is JSON, as etcd writes it"},
-      {"listen-zookeeper", &Flags::listen_zookeeper, Kind::kText, Group::kHidden, "HOST:PORT", "", "",
-       "not in this build"},
       {"listen-consul", &Flags::listen_consul, Kind::kText, Group::kHidden, "HOST:PORT", "", "", "not in this build"},
   };
   return flags;

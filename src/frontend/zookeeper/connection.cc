@@ -1,0 +1,289 @@
+#include "frontend/zookeeper/connection.h"
+
+#include <utility>
+
+#include "coord/errors.h"
+#include "coord/znode/acls.h"
+#include "frontend/zookeeper/reads.h"
+#include "frontend/zookeeper/service.h"
+#include "frontend/zookeeper/writes.h"
+
+namespace quorate::frontend::zookeeper {
+namespace {
+
+constexpr std::size_t kOutputFullBytes = 256 << 10;  // no request is taken while so much waits for the client
+constexpr std::size_t kBufferKeptBytes = 512;
+constexpr std::size_t kQueuedMax = 1'024;
+constexpr std::size_t kQueuedReadsMax = 64;            // they are answered however full the output is
+constexpr std::uint64_t kQueuedBytes = 512;            // a request, besides its body
+constexpr std::uint64_t kPatienceNs = 10'000'000'000;  // for a handshake, and for the last answers to be taken
+constexpr std::size_t kReplyCodeAt = 16;               // behind length, xid and zxid
+constexpr std::int32_t kSyncConnected = 3;
+
+void Empty(std::string* buffer) {
+  buffer->clear();
+  if (buffer->capacity() > kBufferKeptBytes) buffer->shrink_to_fit();
+}
+
+}  // namespace
+
+Connection::Connection(Service& service, ConnectionId id, std::string peer, std::string address,
+                       std::function<void()> wake)
+    : service_(service),
+      id_(id),
+      peer_(std::move(peer)),
+      address_(std::move(address)),
+      wake_(std::move(wake)),
+      heard_ns_(service.around_.clock.MonotonicNs()),
+      identity_(service.options_) {
+  identity_.Add({"ip", address_});
+  traffic_.opened_ns = heard_ns_;
+}
+
+// ---- requests
+
+void Connection::Receive(std::string_view bytes) {
+  if (closed() || (bytes.empty() && !stalled_)) return;
+  service_.traffic_.bytes_received += bytes.size();
+  if (input_.empty()) {
+    input_ = bytes.substr(TakeFrames(bytes));
+  } else {
+    input_.erase(0, TakeFrames(input_.append(bytes)));
+  }
+  if (input_.empty() || closed()) Empty(&input_);
+  CountBuffers();
+  service_.KeepWithinMemory();
+}
+
+// How many of the bytes it is done with.
+std::size_t Connection::TakeFrames(std::string_view bytes) {
+  std::string_view rest = bytes;
+  stalled_ = false;
+  while (rest.size() >= kLengthBytes && !closed()) {
+    const auto length = static_cast<std::uint32_t>(JuteReader(rest).Int());
+    if (length > service_.options_.request_bytes_max) {
+      const auto& answer_word = service_.hooks_.answer_word;
+      const std::optional<std::string> answer = state_ == State::kNew && answer_word ? answer_word(rest) : std::nullopt;
+      output_ += answer.value_or("");
+      Close(answer ? "" : "it sent no frame of ZooKeeper's, or one larger than jute.maxbuffer");
+      break;
+    }
+    if (rest.size() < kLengthBytes + length) break;
+    stalled_ = !TakeFrame(rest.substr(kLengthBytes, length));
+    if (stalled_) break;
+    rest.remove_prefix(kLengthBytes + length);
+    ++traffic_.received;
+    ++service_.traffic_.received;
+  }
+  return bytes.size() - rest.size();
+}
+
+bool Connection::TakeFrame(std::string_view frame) {
+  if (state_ == State::kWaiting || output().size() >= kOutputFullBytes) return false;
+  heard_ns_ = service_.around_.clock.MonotonicNs();
+  if (state_ == State::kNew) {
+    TakeHello(frame);
+    return true;
+  }
+  Touch();
+  JuteReader in(frame);
+  const Request request{in.Int(), static_cast<Op>(in.Int()), heard_ns_};
+  const bool offered = request.op < Op::kFilteredList || service_.options_.clickhouse_operations;
+  if (offered && identity_.Suffices()) {
+    if (IsRead(request.op)) return TakeRead(request, in.rest());
+    if (IsWrite(request.op)) return TakeWrite(request, in.rest());
+  }
+  if (!queue_.empty()) return false;
+  in.ok() ? TakeAlone(request, in.rest()) : Close("it sent a request without a header");
+  return true;
+}
+
+bool Connection::TakeRead(const Request& request, std::string_view body) {
+  if (queue_.empty()) {
+    AnswerNow(request, body);
+    return true;
+  }
+  if (queued_reads_ == kQueuedReadsMax || !HasRoom()) return false;
+  Enqueue({.request = request, .bytes = body.size(), .body = std::string(body)});
+  return true;
+}
+
+bool Connection::TakeWrite(const Request& request, std::string_view body) {
+  if (!HasRoom()) return false;
+  std::optional<ParsedWrite> write = ParseWrite(request.op, body, identity_, service_.options_);
+  if (!write || read_only_) {
+    if (queue_.empty()) Reply(request, read_only_ ? Code::kNotReadOnly : Code::kMarshalling);
+    return queue_.empty();
+  }
+  std::uint64_t bytes = std::max(body.size(), coord::AddsBytes(write->command));
+  for (const coord::AclId& shown : write->command.caller.ids) bytes += shown.id.size();
+  Propose({.request = request, .bytes = bytes, .parts = std::move(write->parts)}, std::move(write->command));
+  return true;
+}
+
+// Long pipelines get only half of the room, so that they keep nobody's first write waiting.
+bool Connection::HasRoom() {
+  const std::uint64_t most = service_.options_.writing_bytes_max;
+  if (!queue_.empty()) return queue_.size() < kQueuedMax && service_.writing_bytes_ < most / 2;
+  if (service_.writing_bytes_ < most) return true;
+  service_.waiting_to_write_.insert(id_);
+  return false;
+}
+
+void Connection::Enqueue(Queued queued) {
+  service_.writing_bytes_ += kQueuedBytes + queued.bytes;
+  if (queued.sequence == 0) ++queued_reads_;
+  queue_.push_back(std::move(queued));
+}
+
+Connection::Queued Connection::Dequeue() {
+  Queued first = std::move(queue_.front());
+  queue_.pop_front();
+  if (first.sequence == 0) --queued_reads_;
+  service_.WriteEnded(kQueuedBytes + first.bytes);
+  return first;
+}
+
+// What was executed has been answered by the time that the backend tells of it.
+void Connection::Propose(Queued queued, coord::CommandBody body) {
+  coord::Command command{{}, std::move(body)};
+  command.envelope.session = session_;
+  command.envelope.sequence = queued.sequence = ++sequence_;
+  Enqueue(std::move(queued));
+  service_.around_.backend.Propose({.who = coord::ServerIdentity()}, std::move(command),
+                                   [self = shared_from_this()](const Result<coord::CommandOutcome>& outcome) {
+                                     if (!outcome.ok()) self->Close("a write failed: " + outcome.status().message());
+                                   });
+}
+
+// ---- answers
+
+void Connection::OnExecuted(std::uint64_t sequence, const coord::CommandOutcome& outcome) {
+  if (queue_.empty() || sequence < queue_.front().sequence) return;  // a former connection's, which was refused
+  const Queued write = Dequeue();
+  const auto* written = std::get_if<coord::ZnodesWritten>(&outcome.body);
+  const coord::ZnodesWritten full{{}, Code::kQuotaExceeded};
+  if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) written = &full;
+  if (write.request.op == Op::kCloseSession && outcome.status.ok()) return ReplyAndClose(write.request, Code::kOk);
+  if (written == nullptr) return Close("a write failed: " + outcome.status.message());
+  Reply(write.request, [&](JuteWriter* out) { return AnswerWrite(write.request.op, write.parts, *written, out); });
+  while (!queue_.empty() && queue_.front().sequence == 0) {
+    if (output().size() > service_.options_.answer_bytes_max) return Close("it asks for more than it reads");
+    const Queued read = Dequeue();
+    AnswerNow(read.request, read.body);
+  }
+}
+
+void Connection::AnswerNow(const Request& request, std::string_view body) {
+  Watches& watches = service_.watches_;
+  const Asker asker{service_.options_, service_.around_.feed.tree(), watches, id_, session_, identity_};
+  if (request.op == Op::kSetWatches || request.op == Op::kSetWatches2) {
+    std::vector<coord::ZnodeEvent> missed;
+    const Code code = RestoreWatches(asker, request.op, body, &missed);
+    for (const coord::ZnodeEvent& event : missed) OnEvent(event);
+    Reply(request, code);
+  } else {
+    Reply(request, [&](JuteWriter* out) { return AnswerRead(asker, request.op, body, out); });
+  }
+  const std::uint64_t most = service_.options_.watches_max;
+  if (most != 0 && watches.data.HeldBy(id_).paths.size() + watches.children.HeldBy(id_).paths.size() > most) {
+    Close("it has too many watches (maxWatches)");
+  }
+}
+
+void Connection::OnEvent(const coord::ZnodeEvent& event) {
+  if (event.acl != nullptr && !coord::Allows(*event.acl, identity_.caller(), coord::AclEntry::kRead)) return;
+  JuteWriter out(&output_);
+  const std::size_t frame = out.Later();
+  out.Int(kEventXid).Long(-1).Int(Code::kOk);
+  out.Int(static_cast<std::int32_t>(event.type)).Int(kSyncConnected).Buffer(event.path);
+  EndFrame(frame);
+}
+
+std::size_t Connection::BeginReply(const Request& request) {
+  JuteWriter out(&output_);
+  const std::size_t frame = out.Later();
+  // These come before a client has set its watches again, by the last zxid that it has seen.
+  const bool early = request.op == Op::kAuth || request.op == Op::kSasl;
+  traffic_.zxid = service_.around_.feed.revision();
+  out.Int(request.op == Op::kPing ? kPingXid : request.xid).Long(early ? 0 : traffic_.zxid).Int(Code::kOk);
+  return frame;
+}
+
+void Connection::EndReply(const Request& request, std::size_t frame, Code code) {
+  if (code != Code::kOk) {
+    JuteWriter out(&output_);
+    out.CutTo(frame + kReplyCodeAt);
+    out.Int(code);
+    if (request.op == Op::kSasl) out.Buffer(std::nullopt);  // Java's client reads a token whatever the code is
+  }
+  traffic_.op = request.op;
+  if (request.xid >= 0) traffic_.xid = request.xid;
+  traffic_.answered_ns = service_.around_.clock.MonotonicNs();
+  PortTraffic& all = service_.traffic_;
+  for (Spread* times : {&traffic_.latency_ns, &all.latency_ns, IsWrite(request.op) ? &all.write_ns : &all.read_ns}) {
+    times->Add(traffic_.answered_ns - request.came_ns);
+  }
+  all.answer_bytes.Add(output_.size() - frame - kLengthBytes);
+  EndFrame(frame);
+}
+
+void Connection::EndFrame(std::size_t frame) {
+  JuteWriter(&output_).FillLength(frame);
+  ++traffic_.sent;
+  ++service_.traffic_.sent;
+  CountBuffers();
+  wake_();
+}
+
+// Who takes a long answer is alive, although its pings wait behind it.
+void Connection::Sent(std::size_t bytes) {
+  if (dropped() || bytes == 0) return;
+  sent_ += bytes;
+  if (sent_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
+  if (output_.empty()) Empty(&output_);
+  CountBuffers();
+  if (!stalled_) return;
+  heard_ns_ = service_.around_.clock.MonotonicNs();
+  Touch();
+  wake_();
+}
+
+void Connection::CountBuffers() {
+  const std::uint64_t bytes = (input_.empty() ? 0 : input_.capacity()) + (output_.empty() ? 0 : output_.capacity());
+  service_.buffered_bytes_ += bytes - std::exchange(buffered_bytes_, bytes);
+}
+
+// ---- its end
+
+void Connection::Close(std::string_view why) {
+  if (closed()) return;
+  if (!why.empty()) service_.Complain(peer_, why);
+  state_ = State::kClosed;
+  stalled_ = false;
+  heard_ns_ = service_.around_.clock.MonotonicNs();
+  while (!queue_.empty()) Dequeue();
+  service_.watches_.data.RemoveAll(id_);
+  service_.watches_.children.RemoveAll(id_);
+  if (std::exchange(attached_, false)) service_.by_session_.erase(session_.value);
+  wake_();
+}
+
+void Connection::Drop() {
+  if (dropped()) return;
+  const auto self = shared_from_this();
+  Close();
+  state_ = State::kDropped;
+  sent_ = 0;
+  Empty(&input_);
+  Empty(&output_);
+  CountBuffers();
+  service_.Forget(*this);
+  wake_();
+}
+
+bool Connection::IsOverdue(std::uint64_t now_ns) const {
+  return !attached_ && now_ns > heard_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kPatienceNs);
+}
+
+}  // namespace quorate::frontend::zookeeper

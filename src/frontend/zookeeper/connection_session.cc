@@ -1,0 +1,215 @@
+// Connection's handshake, the renewal of its session, and the requests that are taken only when none is under way.
+#include <openssl/crypto.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "coord/errors.h"
+#include "coord/znode/paths.h"
+#include "coord/znode/tree.h"
+#include "frontend/zookeeper/connection.h"
+#include "frontend/zookeeper/service.h"
+
+namespace quorate::frontend::zookeeper {
+namespace {
+
+constexpr std::uint64_t kNsPerMs = 1'000'000;
+// A busy session is renewed so often in its time-out, and at least each second. It may end later by that much.
+constexpr std::uint64_t kRenewalsOfTimeout = 8;
+constexpr std::uint64_t kRenewalGapMaxNs = 1'000'000'000;
+
+bool HasPassword(const coord::ZnodeTree& tree, SessionId session, std::string_view shown) {
+  const auto found = tree.sessions().find(session);
+  return found != tree.sessions().end() && found->second.size() == shown.size() &&
+         CRYPTO_memcmp(found->second.data(), shown.data(), shown.size()) == 0;
+}
+
+}  // namespace
+
+template <class Then>
+auto Connection::Await(Then then) {
+  state_ = State::kWaiting;
+  return [self = shared_from_this(), then = std::move(then)](const auto& result) {
+    if (self->closed()) return;
+    self->state_ = State::kOpen;
+    then(result);
+  };
+}
+
+// ---- the handshake
+
+void Connection::TakeHello(std::string_view frame) {
+  service_.FindMode();
+  const Options& options = service_.options_;
+  JuteReader in(frame);
+  Hello hello;
+  in.Int();  // the protocol's version
+  hello.seen = in.Long();
+  timeout_ms_ =
+      std::clamp<std::uint64_t>(std::max(in.Int(), 0), options.session_timeout_min_ms, options.session_timeout_max_ms);
+  session_ = SessionId(static_cast<std::uint64_t>(in.Long()));
+  hello.password = in.Buffer().value_or("").substr(0, kPasswordBytes + 1);
+  if (!in.rest().empty()) hello.read_only = in.Bool();
+  if (!in.ok()) return Close("its first frame is no connect request");
+  read_only_ = service_.mode_ == Service::Mode::kReadOnly;
+  if (service_.mode_ == Service::Mode::kDown || (read_only_ && !hello.read_only.value_or(false))) return Close();
+  state_ = State::kOpen;
+  Greet(hello, false);
+}
+
+// Nobody is told "expired" by a member that may merely be behind.
+void Connection::Greet(const Hello& hello, bool current) {
+  const Service::Surroundings& around = service_.around_;
+  const bool behind = hello.seen > around.feed.revision();
+  if (behind || (session_ && !HasPassword(around.feed.tree(), session_, hello.password))) {
+    if (read_only_ || around.feed.tree().importing()) return Close();
+    if (current) return behind ? Close("it has seen a higher zxid than this cluster has") : TellExpired(hello);
+    return around.backend.ReadBarrier(
+        {}, Await([this, hello](const Status& passed) { passed.ok() ? Greet(hello, true) : Close(); }));
+  }
+  Hello granted = hello;
+  coord::CommandBody body = coord::AttachZnodeSession{session_, timeout_ms_};
+  if (session_) {
+    ++service_.traffic_.sessions_resumed;
+  } else {
+    session_ = SessionId((service_.options_.server_id & 0x7f) << 56 | around.random.Next() >> 8 | 1);
+    Writer password;
+    while (password.size() < kPasswordBytes) password.Put64(around.random.Next());
+    granted.password = password.str();
+    body = coord::OpenZnodeSession{session_, timeout_ms_, granted.password};
+    if (!read_only_ && !service_.AdmitSession(session_, address_)) {
+      return Close("too many sessions (maxSessions, maxSessionsPerAddress)");
+    }
+  }
+  if (read_only_) return Welcome(granted);
+  auto attached = Await([this, granted](const auto& outcome) { OnAttached(granted, outcome); });
+  around.backend.Propose({}, {{}, std::move(body)},
+                         [&service = service_, alive = std::weak_ptr(service_.alive_), session = session_,
+                          attached = std::move(attached)](const Result<coord::CommandOutcome>& outcome) {
+                           if (!alive.expired()) service.ForgetSessionIfEnded(session);  // or never began
+                           attached(outcome);
+                         });
+}
+
+void Connection::OnAttached(const Hello& hello, const Result<coord::CommandOutcome>& outcome) {
+  const Status status = outcome.ok() ? outcome->status : outcome.status();
+  if (coord::ReasonOf(status) == coord::Reason::kSessionNotFound) return TellExpired(hello);
+  if (coord::ReasonOf(status) == coord::Reason::kNotCapable) {
+    return Close("the cluster's feature level is too low for znodes: see quorate upgrade check");
+  }
+  if (!status.ok()) return Close("it got no session: " + status.message());
+  sequence_ = std::get<coord::ZnodeSessionAttached>(outcome->body).sequence;
+  if (service_.around_.feed.LastSequence(session_) != sequence_) return Close();  // it has moved on in the same turn
+  attached_ = true;
+  service_.by_session_[session_.value] = this;
+  Welcome(hello);
+}
+
+void Connection::Welcome(const Hello& hello) {
+  JuteWriter out(&output_);
+  const std::size_t frame = out.Later();
+  out.Int(0).Count(timeout_ms_).Long(static_cast<std::int64_t>(session_.value)).Buffer(hello.password);
+  if (hello.read_only) out.Bool(read_only_);
+  EndFrame(frame);
+}
+
+void Connection::TellExpired(const Hello& hello) {
+  session_ = {};
+  timeout_ms_ = 0;
+  Welcome({0, std::string(kPasswordBytes, '\0'), hello.read_only});
+  Close();
+}
+
+// Clients ping after a third of their time-out. If the renewal takes another third, one is left to go elsewhere.
+void Connection::Touch() {
+  if (!attached_ || heard_ns_ < renewal_ns_) return;
+  const std::uint64_t timeout_ns = timeout_ms_ * kNsPerMs;
+  renewal_ns_ = std::max(heard_ns_, renewal_ns_ + std::min(timeout_ns / kRenewalsOfTimeout, kRenewalGapMaxNs));
+  service_.renewals_.Add(renewal_ns_, {session_, id_, renewal_ns_ + timeout_ns / 3});
+}
+
+// ---- requests that stand alone
+
+void Connection::TakeAlone(const Request& request, std::string_view body) {
+  const JuteReader in(body);
+  if (request.op == Op::kAuth) return Authenticate(request, in);
+  if (request.op == Op::kSasl) return TakeSasl(request, in);
+  if (!identity_.Suffices()) return ReplyAndClose(request, Code::kAuthRequired);
+  switch (request.op) {
+    case Op::kSync:
+      return read_only_ ? Reply(request, Code::kNotReadOnly) : Sync(request, in);
+    case Op::kReconfig:
+      return read_only_ ? Reply(request, Code::kNotReadOnly) : Reconfigure(request, in);
+    case Op::kCloseSession:
+      if (read_only_) return ReplyAndClose(request, Code::kOk);
+      state_ = State::kWaiting;
+      return Propose({request}, coord::CloseSessionRequest{session_});
+    default:
+      return ReplyAndClose(request, Code::kUnimplemented);
+  }
+}
+
+void Connection::ReplyAndClose(const Request& request, Code code) {
+  if (code == Code::kAuthFailed || code == Code::kAuthRequired) ++service_.traffic_.auth_failures;
+  Reply(request, code);
+  Close();
+}
+
+void Connection::Authenticate(const Request& request, JuteReader in) {
+  in.Int();  // a type, always 0
+  const std::string_view scheme = in.Buffer().value_or("");
+  const std::optional<std::string_view> secret = in.Buffer();
+  if (!in.ok()) return Close("its credentials cannot be read");
+  const bool known = (secret || scheme != "digest") && identity_.Authenticate(scheme, secret.value_or(""));
+  known ? Reply(request, Code::kOk) : ReplyAndClose(request, Code::kAuthFailed);
+}
+
+// A server without SASL answers with no token, and the client goes on without.
+void Connection::TakeSasl(const Request& request, JuteReader in) {
+  const std::string_view token = in.Buffer().value_or("");
+  if (!in.ok()) return Close("its credentials cannot be read");
+  if (sasl_ == nullptr && service_.hooks_.begin_sasl) sasl_ = service_.hooks_.begin_sasl();
+  const Result<SaslExchange::Step> step = sasl_ == nullptr ? SaslExchange::Step() : sasl_->Take(token);
+  if (!step.ok() || (step->user && !identity_.Add({"sasl", step->user.value_or("")}))) {
+    service_.Complain(peer_, "SASL failed: " + step.status().message());
+    const bool required = std::ranges::count(service_.options_.required_schemes, "sasl") > 0;
+    return ReplyAndClose(request, required ? Code::kAuthRequired : Code::kAuthFailed);
+  }
+  Reply(request, [&](JuteWriter* out) {
+    out->Buffer(step->token);
+    return Code::kOk;
+  });
+}
+
+void Connection::Sync(const Request& request, JuteReader in) {
+  const std::optional<std::string> path(in.Buffer());
+  if (!in.ok()) return Reply(request, Code::kMarshalling);
+  service_.around_.backend.ReadBarrier({}, Await([this, request, path](const Status& passed) {
+                                         if (!passed.ok()) return Close("a sync failed: " + passed.message());
+                                         Reply(request, [&](JuteWriter* out) {
+                                           out->Buffer(path);
+                                           return Code::kOk;
+                                         });
+                                       }));
+}
+
+void Connection::Reconfigure(const Request& request, JuteReader in) {
+  using Text = std::optional<std::string>;
+  const coord::ZnodeTree& tree = service_.around_.feed.tree();
+  const std::optional<coord::Znode> config = tree.Find(coord::kConfigZnode);
+  const bool allowed = config && coord::Allows(*tree.AclOf(*config), identity_.caller(), coord::AclEntry::kWrite);
+  Reconfiguration asked{Text(in.Buffer()), Text(in.Buffer()), Text(in.Buffer()), in.Long(), allowed};
+  if (!in.ok()) return Reply(request, Code::kMarshalling);
+  if (!service_.hooks_.reconfigure) return Reply(request, Code::kReconfigDisabled);
+  service_.hooks_.reconfigure(std::move(asked), Await([this, request](std::optional<Code> code) {
+                                if (!code) return Close("the outcome of its reconfig is unknown");
+                                const coord::ZnodeTree& now = service_.around_.feed.tree();
+                                const coord::Znode node = now.Find(coord::kConfigZnode).value_or(coord::Znode());
+                                Reply(request, [&, known = *code](JuteWriter* out) {
+                                  out->Buffer(node.data).Stat(now.StatOf(coord::kConfigZnode, node));
+                                  return known;
+                                });
+                              }));
+}
+
+}  // namespace quorate::frontend::zookeeper

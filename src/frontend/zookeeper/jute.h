@@ -1,0 +1,118 @@
+// Jute, ZooKeeper's encoding: big-endian numbers, and texts and lists behind their length, which is -1 for null. A
+// frame is its length and so many bytes.
+//
+// For the port, and for whoever is a client of one. Plain values, any thread. As base/codec.h's Reader, JuteReader
+// fails for good, gives zeros from then on, and is asked once at the end.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/codec.h"
+#include "coord/znode/types.h"
+
+namespace quorate::frontend::zookeeper {
+
+using Code = coord::ZnodeCode;
+
+enum class Op : std::int32_t {
+  kCloseSession = -11,
+  kCreateSession = -10,
+  kError = -1,
+  kCreate = 1,
+  kDelete = 2,
+  kExists = 3,
+  kGetData = 4,
+  kSetData = 5,
+  kGetAcl = 6,
+  kSetAcl = 7,
+  kGetChildren = 8,
+  kSync = 9,
+  kPing = 11,
+  kGetChildren2 = 12,
+  kCheck = 13,
+  kMulti = 14,
+  kCreate2 = 15,
+  kReconfig = 16,
+  kCheckWatches = 17,
+  kRemoveWatches = 18,
+  kCreateContainer = 19,
+  kDeleteContainer = 20,  // in ZooKeeper's logs; no client's
+  kCreateTtl = 21,
+  kMultiRead = 22,
+  kAuth = 100,
+  kSetWatches = 101,
+  kSasl = 102,
+  kGetEphemerals = 103,
+  kGetAllChildrenNumber = 104,
+  kSetWatches2 = 105,
+  kAddWatch = 106,
+  kWhoAmI = 107,
+  // ClickHouse's
+  kFilteredList = 500,
+  kCheckNotExists = 501,
+  kCreateIfNotExists = 502,
+  kRemoveRecursive = 503,
+};
+
+inline constexpr std::int32_t kEventXid = -1;
+inline constexpr std::int32_t kPingXid = -2;
+inline constexpr std::size_t kLengthBytes = 4;
+inline constexpr std::size_t kPasswordBytes = 16;
+
+class JuteReader {
+ public:
+  explicit JuteReader(std::string_view in) : in_(in) {}
+
+  std::uint8_t Byte() { return in_.Get8(); }
+  bool Bool() { return Byte() != 0; }
+  std::int32_t Int();
+  std::int64_t Long() { return static_cast<std::int64_t>(in_.GetOrdered64()); }
+  std::optional<std::string_view> Buffer();  // nothing: null
+  std::string_view Text();                   // null fails
+  std::vector<std::string_view> Texts();     // here too
+  coord::Acl Acl();                          // null is empty
+  coord::ZnodeStat Stat();
+  std::optional<Op> NextOfMulti();  // nothing: its end
+
+  bool ok() const { return in_.ok(); }
+  std::string_view rest() const { return in_.rest(); }
+  void Fail() { in_.Fail(); }
+
+ private:
+  Reader in_;
+};
+
+// Appends.
+class JuteWriter {
+ public:
+  explicit JuteWriter(std::string* out) : out_(*out) {}
+
+  JuteWriter& Bool(bool value);
+  JuteWriter& Int(std::int32_t value);
+  JuteWriter& Int(Op op) { return Int(static_cast<std::int32_t>(op)); }
+  JuteWriter& Int(Code code) { return Int(static_cast<std::int32_t>(code)); }
+  JuteWriter& Count(std::size_t count) { return Int(static_cast<std::int32_t>(count)); }
+  JuteWriter& Long(std::int64_t value);
+  JuteWriter& Buffer(std::optional<std::string_view> bytes);
+  JuteWriter& Acl(const coord::Acl& acl);  // the empty one as world:anyone
+  JuteWriter& Stat(const coord::ZnodeStat& stat);
+  JuteWriter& PartOfMulti(Op op) { return Int(op).Bool(false).Int(Code::kOk); }
+  JuteWriter& ErrorOfMulti(Code code) { return Int(Op::kError).Bool(false).Int(code).Int(code); }
+  JuteWriter& EndOfMulti() { return Int(-1).Bool(true).Int(-1); }
+
+  // Room for a number that is known later; where it is.
+  std::size_t Later() { return Int(0).size() - kLengthBytes; }
+  void Fill(std::size_t place, std::size_t number);
+  void FillLength(std::size_t place) { Fill(place, size() - place - kLengthBytes); }  // of all behind it
+  std::size_t size() const { return out_.size(); }
+  void CutTo(std::size_t size) { out_.resize(size); }
+
+ private:
+  std::string& out_;
+};
+
+}  // namespace quorate::frontend::zookeeper

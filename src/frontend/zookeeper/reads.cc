@@ -1,0 +1,269 @@
+#include "frontend/zookeeper/reads.h"
+
+#include <array>
+#include <string>
+
+#include "base/quantities.h"
+#include "coord/znode/tree.h"
+
+namespace quorate::frontend::zookeeper {
+namespace {
+
+using coord::AclEntry;
+
+// ClickHouse reads there which of its operations a server has: 500 to 503, and multiRead with them.
+constexpr std::string_view kKeeperFlagsPath = "/keeper/feature_flags";
+constexpr std::string_view kKeeperFlags = "\xf8";
+
+enum class ListFilter : std::uint8_t { kAll = 0, kPersistent = 1, kEphemeral = 2 };
+constexpr std::int32_t kChildWatchers = 1, kDataWatchers = 2, kAnyWatchers = 3;
+
+void WatchForGood(const Asker& asker, std::string_view path, WatchMode mode) {
+  asker.watches.data.Add(path, asker.connection, mode);
+  asker.watches.children.Add(path, asker.connection, mode);
+}
+
+class Reading {
+ public:
+  Reading(const Asker& asker, std::string_view body, JuteWriter* out)
+      : asker_(asker), tree_(asker.tree), in_(body), out_(*out), most_(out->size() + asker.options.answer_bytes_max) {}
+
+  Code Answer(Op op) {
+    const Code code = Run(op);
+    return failed() ? Code::kMarshalling : code;
+  }
+
+ private:
+  bool failed() const { return !in_.ok() || out_.size() > most_; }
+
+  Code Run(Op op) {
+    switch (op) {
+      case Op::kExists:
+        return Exists();
+      case Op::kGetData:
+        return GetData();
+      case Op::kGetChildren:
+      case Op::kGetChildren2:
+      case Op::kFilteredList:
+        return GetChildren(op);
+      case Op::kGetAcl:
+        return GetAcl();
+      case Op::kGetAllChildrenNumber:
+        return CountAllChildren();
+      case Op::kGetEphemerals:
+        return GetEphemerals();
+      case Op::kMultiRead:
+        return MultiRead();
+      case Op::kAddWatch:
+        return AddWatch();
+      case Op::kCheckWatches:
+      case Op::kRemoveWatches:
+        return FindWatches(op);
+      case Op::kWhoAmI:
+        asker_.identity.Describe(&out_);
+        return Code::kOk;
+      default:
+        return Code::kOk;  // a ping
+    }
+  }
+
+  // Reads the path, and looks the znode up.
+  Code Open(std::uint32_t permissions = AclEntry::kRead) {
+    path_ = in_.Text();
+    const std::optional<coord::Znode> found = tree_.Find(path_);
+    if (!found) return Code::kNoNode;
+    node_ = *found;
+    return May(permissions) ? Code::kOk : Code::kNoAuth;
+  }
+  bool May(std::uint32_t permissions) const {
+    return coord::Allows(*tree_.AclOf(node_), asker_.identity.caller(), permissions);
+  }
+  void WatchIf(bool wanted, WatchTable& table) {
+    if (wanted && !multi_ && in_.ok()) table.Add(path_, asker_.connection, WatchMode::kOnce);
+  }
+  Code EndWithStat() {
+    out_.Stat(tree_.StatOf(path_, node_));
+    return Code::kOk;
+  }
+
+  // Asks for no permission.
+  Code Exists() {
+    const Code code = Open();
+    const bool watch = in_.Bool();
+    if (path_.find('\0') != std::string_view::npos) return Code::kBadArguments;
+    WatchIf(watch, asker_.watches.data);
+    return code == Code::kNoNode ? code : EndWithStat();
+  }
+
+  Code GetData() {
+    const Code code = Open();
+    const bool watch = in_.Bool();
+    if (asker_.options.clickhouse_operations && path_ == kKeeperFlagsPath) {
+      out_.Buffer(kKeeperFlags).Stat({.data_length = kKeeperFlags.size()});
+      return Code::kOk;
+    }
+    if (code != Code::kOk) return code;
+    WatchIf(watch, asker_.watches.data);
+    out_.Buffer(node_.null_data ? std::nullopt : std::optional(node_.data));
+    return EndWithStat();
+  }
+
+  Code GetChildren(Op op) {
+    const Code code = Open();
+    const bool watch = in_.Bool();
+    const auto filter = op == Op::kFilteredList ? static_cast<ListFilter>(in_.Byte()) : ListFilter::kAll;
+    if (code != Code::kOk) return code;
+    if (filter > ListFilter::kEphemeral) return Code::kBadArguments;
+    WatchIf(watch, asker_.watches.children);
+    const std::size_t place = out_.Later();
+    std::size_t count = 0;
+    for (const coord::PackedZnode& child : tree_.ChildrenOf(path_)) {
+      if (filter != ListFilter::kAll &&
+          (child.Unpack().lifetime == coord::Lifetime::kEphemeral) != (filter == ListFilter::kEphemeral)) {
+        continue;
+      }
+      out_.Buffer(child.name());
+      ++count;
+      if (failed()) break;
+    }
+    out_.Fill(place, count);
+    return op == Op::kGetChildren ? Code::kOk : EndWithStat();
+  }
+
+  Code GetAcl() {
+    if (const Code code = Open(AclEntry::kRead | AclEntry::kAdmin); code != Code::kOk) return code;
+    coord::Acl acl = *tree_.AclOf(node_);
+    const bool sees_hashes = May(AclEntry::kAdmin);
+    for (auto& [permissions, who] : acl) {
+      if (who.scheme == "digest" && !sees_hashes) who.id = who.id.substr(0, who.id.find(':')) + ":x";
+    }
+    out_.Acl(acl);
+    return EndWithStat();
+  }
+
+  Code CountAllChildren() {
+    const Code code = Open();
+    if (code == Code::kOk) out_.Count(path_.empty() ? tree_.size() : tree_.CountBelow(path_));
+    return code;
+  }
+
+  Code GetEphemerals() {
+    const std::string_view prefix = in_.Buffer().value_or("");
+    const bool all = Trim(prefix).empty() || Trim(prefix) == "/";
+    std::vector<std::string> paths = tree_.EphemeralsOf(asker_.session);
+    std::erase_if(paths, [&](const std::string& path) { return !all && !path.starts_with(prefix); });
+    out_.Count(paths.size());
+    for (const std::string& path : paths) out_.Buffer(path);
+    return Code::kOk;
+  }
+
+  Code MultiRead() {
+    multi_ = true;
+    while (const std::optional<Op> op = in_.NextOfMulti()) {
+      const bool keepers = *op == Op::kExists || *op == Op::kGetChildren2 || *op == Op::kFilteredList;
+      const bool fits =
+          *op == Op::kGetData || *op == Op::kGetChildren || (keepers && asker_.options.clickhouse_operations);
+      if (!fits || failed()) return Code::kMarshalling;
+      const std::size_t before = out_.size();
+      out_.PartOfMulti(*op);
+      if (const Code code = Run(*op); code != Code::kOk) {
+        out_.CutTo(before);
+        out_.ErrorOfMulti(code);
+      }
+    }
+    out_.EndOfMulti();
+    return Code::kOk;
+  }
+
+  Code AddWatch() {
+    path_ = in_.Text();
+    const std::int32_t mode = in_.Int();
+    if (!in_.ok() || mode < 0 || mode > 1) return Code::kMarshalling;
+    WatchForGood(asker_, path_, mode == 0 ? WatchMode::kPersistent : WatchMode::kRecursive);
+    out_.Int(Code::kOk);
+    return Code::kOk;
+  }
+
+  // checkWatches is content with anybody's watch, as ZooKeeper 3.8's is.
+  Code FindWatches(Op op) {
+    path_ = in_.Text();
+    const std::int32_t which = in_.Int();
+    if (which < kChildWatchers || which > kAnyWatchers) return Code::kMarshalling;
+    const auto find = [&](WatchTable& table) {
+      return op == Op::kRemoveWatches ? table.Remove(path_, asker_.connection) : table.by_path().contains(path_);
+    };
+    const bool children = which != kDataWatchers && find(asker_.watches.children);
+    const bool data = which != kChildWatchers && find(asker_.watches.data);
+    return children || data ? Code::kOk : Code::kNoWatcher;
+  }
+
+  const Asker& asker_;
+  const coord::ZnodeTree& tree_;
+  JuteReader in_;
+  JuteWriter& out_;
+  const std::size_t most_;
+  bool multi_ = false;
+  std::string_view path_;
+  coord::Znode node_;
+};
+
+}  // namespace
+
+bool IsRead(Op op) {
+  switch (op) {
+    case Op::kPing:
+    case Op::kExists:
+    case Op::kGetData:
+    case Op::kGetAcl:
+    case Op::kGetChildren:
+    case Op::kGetChildren2:
+    case Op::kFilteredList:
+    case Op::kGetAllChildrenNumber:
+    case Op::kGetEphemerals:
+    case Op::kMultiRead:
+    case Op::kAddWatch:
+    case Op::kCheckWatches:
+    case Op::kRemoveWatches:
+    case Op::kSetWatches:
+    case Op::kSetWatches2:
+    case Op::kWhoAmI:
+      return true;
+    default:
+      return false;
+  }
+}
+
+Code AnswerRead(const Asker& asker, Op op, std::string_view body, JuteWriter* out) {
+  return Reading(asker, body, out).Answer(op);
+}
+
+Code RestoreWatches(const Asker& asker, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed) {
+  using Type = coord::ZnodeEvent::Type;
+  JuteReader in(body);
+  const Revision seen = in.Long();
+  std::array<std::vector<std::string_view>, 5> lists;
+  for (std::size_t at = 0; at < (op == Op::kSetWatches ? 3 : 5); ++at) lists.at(at) = in.Texts();
+  if (!in.ok()) return Code::kMarshalling;
+  const auto& [data, absent, children, persistent, recursive] = lists;
+  const auto restore = [&](std::string_view path, bool fires, Type type, WatchTable& table) {
+    if (fires) return missed->push_back({type, std::string(path), nullptr});
+    table.Add(path, asker.connection, WatchMode::kOnce);
+  };
+  for (const std::string_view path : data) {
+    const std::optional<coord::Znode> node = asker.tree.Find(path);
+    restore(path, !node || node->mzxid > seen, node ? Type::kDataChanged : Type::kDeleted, asker.watches.data);
+  }
+  for (const std::string_view path : absent) {
+    restore(path, asker.tree.Find(path).has_value(), Type::kCreated, asker.watches.data);
+  }
+  for (const std::string_view path : children) {
+    const std::optional<coord::Znode> node = asker.tree.Find(path);
+    const bool fires = !node || asker.tree.CountsOf(path, *node).pzxid > seen;
+    restore(path, fires, node ? Type::kChildrenChanged : Type::kDeleted, asker.watches.children);
+  }
+  for (const std::string_view path : persistent) WatchForGood(asker, path, WatchMode::kPersistent);
+  for (const std::string_view path : recursive) WatchForGood(asker, path, WatchMode::kRecursive);
+  return Code::kOk;
+}
+
+}  // namespace quorate::frontend::zookeeper

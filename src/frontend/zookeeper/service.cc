@@ -1,0 +1,202 @@
+#include "frontend/zookeeper/service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "coord/znode/tree.h"
+
+namespace quorate::frontend::zookeeper {
+namespace {
+
+constexpr std::uint64_t kServiceTickNs = 100'000'000;
+constexpr std::uint64_t kTicksOfSweep = 20;
+constexpr int kComplaintsOfSweep = 4;
+
+// "10.0.0.1" of "10.0.0.1:4711", and of "[::ffff:10.0.0.1]:4711", as a socket for both families says.
+std::string AddressOf(std::string_view peer) {
+  std::string_view host = peer.substr(0, peer.rfind(':'));
+  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
+  if (host.find('.') != std::string_view::npos) host.remove_prefix(host.rfind(':') + 1);
+  return std::string(host);
+}
+
+bool Reached(std::uint64_t count, std::uint64_t limit) {
+  return limit != 0 && count >= limit;
+}
+
+}  // namespace
+
+Service::Service(Options options, Hooks hooks, const Surroundings& around)
+    : options_(std::move(options)),
+      hooks_(std::move(hooks)),
+      around_(around),
+      renewals_(around.backend, around.executor, around.clock,
+                [this](ConnectionId id) {
+                  if (const auto connection = Find(id)) connection->Close("its session could not be renewed in time");
+                }),
+      serves_until_ns_(around.clock.MonotonicNs() + options_.leaderless_ns) {
+  around_.feed.Listen(this);
+  Tick();
+}
+
+Service::~Service() {
+  around_.feed.Listen(nullptr);
+  around_.executor.Cancel(timer_);
+  for (const auto& [id, connection] : Connections(connections_)) connection->Drop();
+}
+
+std::shared_ptr<Connection> Service::Accept(const std::string& peer, std::function<void()> wake) {
+  std::string address = AddressOf(peer);
+  ++traffic_.connections;
+  const bool full = Reached(connections_.size(), options_.connections_max);
+  if (full || Reached(connections_from_[address], options_.connections_per_address_max)) {
+    ++traffic_.connections_refused;
+    Complain(peer, full ? "too many connections (maxCnxns)" : "too many from its address (maxClientCnxns)");
+    return nullptr;
+  }
+  ++connections_from_[address];
+  auto connection = std::make_shared<Connection>(*this, ++last_id_, peer, std::move(address), std::move(wake));
+  connections_.emplace(last_id_, connection);
+  return connection;
+}
+
+std::shared_ptr<Connection> Service::Find(ConnectionId id) const {
+  const auto found = connections_.find(id);
+  return found == connections_.end() ? nullptr : found->second;
+}
+
+void Service::Forget(const Connection& connection) {
+  if (--connections_from_[connection.address()] == 0) connections_from_.erase(connection.address());
+  waiting_to_write_.erase(connection.id());
+  connections_.erase(connection.id());
+}
+
+void Service::CloseAll() {
+  for (const auto& [id, connection] : connections_) connection->Close();
+}
+
+// ---- what the state tells
+
+void Service::OnEvent(const coord::ZnodeEvent& event) {
+  using Type = coord::ZnodeEvent::Type;
+  std::vector<ConnectionId> told;
+  if (event.type != Type::kChildrenChanged) watches_.data.Fire(event.path, true, &told);
+  if (event.type == Type::kChildrenChanged || event.type == Type::kDeleted) {
+    watches_.children.Fire(event.path, event.type == Type::kDeleted, &told);
+  }
+  std::sort(told.begin(), told.end());
+  told.erase(std::unique(told.begin(), told.end()), told.end());
+  for (const ConnectionId id : told) {
+    if (const auto connection = Find(id)) connection->OnEvent(event);
+    KeepWithinMemory();
+  }
+}
+
+void Service::OnExecuted(SessionId session, std::uint64_t sequence, const coord::CommandOutcome& outcome) {
+  const auto found = by_session_.find(session.value);
+  if (found == by_session_.end()) return;
+  found->second->OnExecuted(sequence, outcome);
+  KeepWithinMemory();
+}
+
+void Service::OnDetached(SessionId session) {
+  if (const auto found = by_session_.find(session.value); found != by_session_.end()) found->second->Close();
+  ForgetSessionIfEnded(session);
+}
+
+// Clients set their watches again when they come back, and so hear of what they have missed.
+void Service::OnReplaced() {
+  CloseAll();
+  for (const auto& [session, address] : std::map(opened_from_)) ForgetSessionIfEnded(session);
+}
+
+// ---- whether it serves
+
+void Service::Tick() {
+  FindMode();
+  if (ticks_++ % kTicksOfSweep == 0) {
+    complaints_left_ = kComplaintsOfSweep;
+    const std::uint64_t now_ns = around_.clock.MonotonicNs();
+    for (auto at = connections_.begin(); at != connections_.end();) {
+      Connection& connection = *at++->second;
+      if (connection.IsOverdue(now_ns)) connection.Drop();
+    }
+  }
+  timer_ = around_.executor.After(kServiceTickNs, [this] { Tick(); });
+}
+
+void Service::FindMode() {
+  const std::uint64_t now_ns = around_.clock.MonotonicNs();
+  if (around_.backend.cluster().leader) serves_until_ns_ = now_ns + options_.leaderless_ns;
+  Mode mode = options_.read_only_mode ? Mode::kReadOnly : Mode::kDown;
+  if (now_ns <= serves_until_ns_) mode = Mode::kServing;
+  if (around_.feed.tree().importing()) mode = Mode::kDown;
+  if (std::exchange(mode_, mode) == mode) return;
+  for (const auto& [id, connection] : connections_) {
+    if (connection->session()) connection->Close();
+  }
+}
+
+// ---- limits
+
+bool Service::AdmitSession(SessionId session, const std::string& address) {
+  if (Reached(std::max(around_.feed.tree().sessions().size(), opened_from_.size()), options_.sessions_max) ||
+      Reached(sessions_from_[address], options_.sessions_per_address_max)) {
+    return false;
+  }
+  if (opened_from_.emplace(session, address).second) ++sessions_from_[address];
+  return true;
+}
+
+void Service::ForgetSessionIfEnded(SessionId session) {
+  const auto opened = opened_from_.find(session);
+  if (opened == opened_from_.end() || around_.feed.tree().sessions().contains(session)) return;
+  if (--sessions_from_[opened->second] == 0) sessions_from_.erase(opened->second);
+  opened_from_.erase(opened);
+}
+
+void Service::WriteEnded(std::uint64_t bytes) {
+  writing_bytes_ -= bytes;
+  if (waiting_to_write_.empty() || writing_bytes_ > options_.writing_bytes_max / 2) return;
+  for (const ConnectionId id : std::exchange(waiting_to_write_, {})) connections_.at(id)->Wake();
+}
+
+template <class Measure>
+void Service::DropLargest(Measure measure, const char* why) {
+  Connection& largest =
+      *std::ranges::max_element(connections_, {}, [&](const auto& one) { return measure(*one.second); })->second;
+  largest.Close(why);
+  largest.Drop();
+}
+
+void Service::KeepWithinMemory() {
+  while (buffered_bytes_ > options_.buffered_bytes_max) {
+    DropLargest([](const Connection& one) { return one.buffered_bytes(); },
+                "too much waits for clients, and most of it for this one");
+  }
+  while (watches_.data.bytes() + watches_.children.bytes() > options_.watch_bytes_max) {
+    DropLargest(
+        [this](const Connection& one) {
+          return watches_.data.HeldBy(one.id()).bytes + watches_.children.HeldBy(one.id()).bytes;
+        },
+        "watches take too much memory, and this one's most");
+  }
+}
+
+void Service::Complain(const std::string& peer, std::string_view why) {
+  if (complaints_left_ == 0) return;
+  --complaints_left_;
+  LogWarn("ZooKeeper connection from " + peer + " closed: " + std::string(why));
+}
+
+Accounts Service::accounts() const {
+  return {{"addresses with connections", connections_from_.size()},
+          {"attached sessions", by_session_.size()},
+          {"bytes of watches", watches_.data.bytes() + watches_.children.bytes()},
+          {"buffered bytes", buffered_bytes_},
+          {"bytes of writes under way", writing_bytes_},
+          {"who wait to write", waiting_to_write_.size()}};
+}
+
+}  // namespace quorate::frontend::zookeeper

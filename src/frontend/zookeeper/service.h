@@ -1,0 +1,95 @@
+// Service: ZooKeeper's client port on one member, without its sockets. It has what connections share: who has which
+// session, the watches, the limits, and whether this member serves at all.
+//
+// Made by server/zookeeper and by the simulator. Thread rule: the group's executor thread, since it reads the tree.
+//
+// Invariant: each event is in the output of its watchers before anything that was read from the state that it made.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "base/accounts.h"
+#include "coord/backend.h"
+#include "coord/znode/feed.h"
+#include "env/random.h"
+#include "frontend/zookeeper/connection.h"
+#include "frontend/zookeeper/renewals.h"
+
+namespace quorate::frontend::zookeeper {
+
+class Service final : private coord::ZnodeListener {
+ public:
+  enum class Mode : std::uint8_t { kServing, kReadOnly, kDown };
+  struct Surroundings {
+    coord::Backend& backend;
+    coord::ZnodeFeed& feed;
+    env::Executor& executor;
+    const env::Clock& clock;
+    env::Random& random;  // for passwords
+  };
+  using Connections = std::map<ConnectionId, std::shared_ptr<Connection>>;
+
+  Service(Options options, Hooks hooks, const Surroundings& around);
+  ~Service() override;  // drops every connection
+
+  // `peer` is "HOST:PORT". Null: a limit is reached.
+  std::shared_ptr<Connection> Accept(const std::string& peer, std::function<void()> wake);
+  void CloseAll();
+
+  Mode mode() const { return mode_; }
+  const Options& options() const { return options_; }
+  const Connections& connections() const { return connections_; }
+  const Watches& watches() const { return watches_; }
+  PortTraffic& traffic() { return traffic_; }
+  Accounts accounts() const;  // all zero without connections
+
+ private:
+  friend class Connection;
+  using Counts = std::map<std::string, std::uint64_t>;  // by address; none is 0
+
+  void OnEvent(const coord::ZnodeEvent& event) override;
+  void OnExecuted(SessionId session, std::uint64_t sequence, const coord::CommandOutcome& outcome) override;
+  void OnDetached(SessionId session) override;
+  void OnReplaced() override;
+
+  void Tick();
+  void FindMode();
+  std::shared_ptr<Connection> Find(ConnectionId id) const;
+  void Forget(const Connection& connection);
+  bool AdmitSession(SessionId session, const std::string& address);
+  void ForgetSessionIfEnded(SessionId session);
+  void WriteEnded(std::uint64_t bytes);
+  void KeepWithinMemory();
+  template <class Measure>
+  void DropLargest(Measure measure, const char* why);
+  void Complain(const std::string& peer, std::string_view why);
+
+  const Options options_;
+  const Hooks hooks_;
+  const Surroundings around_;
+  Renewals renewals_;
+  Mode mode_ = Mode::kDown;
+  std::uint64_t serves_until_ns_ = 0;  // unless a leader is known again
+  env::TimerId timer_ = 0;
+  std::uint64_t ticks_ = 0;
+  int complaints_left_ = 0;
+
+  ConnectionId last_id_ = 0;
+  Connections connections_;
+  std::unordered_map<std::uint64_t, Connection*> by_session_;
+  Counts connections_from_, sessions_from_;
+  std::map<SessionId, std::string> opened_from_;
+  Watches watches_;
+  std::uint64_t buffered_bytes_ = 0, writing_bytes_ = 0;
+  absl::btree_set<ConnectionId> waiting_to_write_;
+  PortTraffic traffic_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::frontend::zookeeper

@@ -1,0 +1,41 @@
+// What is counted of a connection and of the whole port, for four-letter words and metrics. Plain values.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "frontend/zookeeper/jute.h"
+
+namespace quorate::frontend::zookeeper {
+
+struct Spread {
+  std::uint64_t count = 0, sum = 0, min = 0, max = 0, last = 0;
+
+  void Add(std::uint64_t value) {
+    min = count++ == 0 ? value : std::min(min, value);
+    max = std::max(max, value);
+    sum += last = value;
+  }
+};
+
+struct Traffic {
+  std::uint64_t received = 0, sent = 0;  // frames
+  Spread latency_ns;
+};
+
+struct ConnectionTraffic : Traffic {
+  std::uint64_t opened_ns = 0;
+  // Of the last answer:
+  Op op = Op::kCreateSession;
+  std::int32_t xid = -1;  // that was a client's own
+  Revision zxid = -1;
+  std::uint64_t answered_ns = 0;
+};
+
+struct PortTraffic : Traffic {
+  Spread read_ns, write_ns, answer_bytes;
+  std::uint64_t connections = 0, connections_refused = 0, sessions_resumed = 0, auth_failures = 0;
+  std::uint64_t bytes_received = 0;
+};
+
+}  // namespace quorate::frontend::zookeeper

@@ -1,0 +1,181 @@
+#include "frontend/zookeeper/writes.h"
+
+#include <utility>
+
+#include "coord/znode/paths.h"
+
+namespace quorate::frontend::zookeeper {
+namespace {
+
+using coord::Lifetime;
+using coord::ZnodeOp;
+
+constexpr std::int64_t kTtlMaxMs = (std::int64_t{1} << 40) - 1;
+
+struct CreateMode {
+  std::int32_t flags = 0;
+
+  bool known() const { return flags >= 0 && flags <= 6; }
+  bool ephemeral() const { return flags == 1 || flags == 3; }
+  bool sequential() const { return flags == 2 || flags == 3 || flags == 6; }
+  bool container() const { return flags == 4; }
+  bool ttl() const { return flags == 5 || flags == 6; }
+};
+
+class WriteParser {
+ public:
+  WriteParser(std::string_view body, const Identity& who, const Options& options)
+      : in_(body),
+        who_(who),
+        options_(options),
+        acl_bytes_left_(static_cast<std::int64_t>(options.request_bytes_max)) {}
+
+  std::optional<ParsedWrite> Parse(Op op) {
+    ParsedWrite write{{{}, who_.caller(), options_.enforce_quotas}, {}};
+    multi_ = op == Op::kMulti;
+    if (!multi_) ParseOne(op, &write.command.ops.emplace_back());
+    while (const std::optional<Op> part = multi_ ? in_.NextOfMulti() : std::nullopt) {
+      if (*part == Op::kSetAcl || (*part >= Op::kFilteredList && !options_.clickhouse_operations)) in_.Fail();
+      write.parts.push_back(ParseOne(*part, &write.command.ops.emplace_back()));
+    }
+    return in_.ok() ? std::optional(std::move(write)) : std::nullopt;
+  }
+
+ private:
+  // As what it is answered in a multi.
+  Op ParseOne(Op op, ZnodeOp* out) {
+    out->path = in_.Text();
+    switch (op) {
+      case Op::kCreate:
+      case Op::kCreate2:
+      case Op::kCreateContainer:
+      case Op::kCreateTtl:
+      case Op::kCreateIfNotExists:
+        return ParseCreate(op, out);
+      case Op::kRemoveRecursive:
+        out->type = ZnodeOp::Type::kDeleteTree;
+        out->limit = static_cast<std::uint32_t>(in_.Int());
+        return op;
+      case Op::kSetData:
+        out->type = ZnodeOp::Type::kSetData;
+        ParseData(out);
+        break;
+      case Op::kSetAcl: {
+        out->type = ZnodeOp::Type::kSetAcl;
+        const Code acl = ParseAcl(out);
+        out->refusal = coord::IsValidPath(out->path) ? acl : Code::kBadArguments;
+        break;
+      }
+      case Op::kDelete:
+        out->type = ZnodeOp::Type::kDelete;
+        break;
+      case Op::kCheck:
+        out->type = ZnodeOp::Type::kCheck;
+        break;
+      case Op::kCheckNotExists:
+        out->type = ZnodeOp::Type::kCheckAbsent;
+        break;
+      default:
+        in_.Fail();
+    }
+    out->version = in_.Int();
+    return op;
+  }
+
+  // Alone the operation says whether it is a container; in a multi ZooKeeper goes by the flags for everything.
+  Op ParseCreate(Op op, ZnodeOp* out) {
+    out->type = op == Op::kCreateIfNotExists ? ZnodeOp::Type::kCreateIfAbsent : ZnodeOp::Type::kCreate;
+    ParseData(out);
+    const Code acl = ParseAcl(out);
+    const CreateMode mode{in_.Int()};
+    const std::int64_t ttl_ms = op == Op::kCreateTtl ? in_.Long() : -1;
+    const bool container = multi_ ? mode.container() : op == Op::kCreateContainer;
+    const bool ttl_fits = mode.ttl() ? ttl_ms > 0 && ttl_ms <= kTtlMaxMs : multi_ || op != Op::kCreateTtl;
+    out->sequential = mode.sequential();
+    if (mode.ephemeral()) out->lifetime = Lifetime::kEphemeral;
+    if (container) out->lifetime = Lifetime::kContainer;
+    if (mode.ttl()) {
+      out->lifetime = Lifetime::kTtl;
+      out->limit = static_cast<std::uint64_t>(ttl_ms);
+    }
+    if (mode.ttl() && !options_.ttl_nodes) {
+      out->refusal = Code::kUnimplemented;
+    } else {
+      out->refusal = mode.known() && ttl_fits && coord::NamesParent(out->path) ? acl : Code::kBadArguments;
+    }
+    if (op == Op::kCreateIfNotExists) return op;
+    return container || mode.ttl() ? Op::kCreate2 : Op::kCreate;
+  }
+
+  void ParseData(ZnodeOp* out) {
+    const std::optional<std::string_view> data = in_.Buffer();
+    out->null_data = !data;
+    out->data = data.value_or("");
+  }
+
+  Code ParseAcl(ZnodeOp* out) {
+    std::optional<coord::Acl> acl = who_.Resolve(in_.Acl(), &acl_bytes_left_);
+    if (!acl) return Code::kInvalidAcl;
+    out->acl = *std::move(acl);
+    return Code::kOk;
+  }
+
+  JuteReader in_;
+  const Identity& who_;
+  const Options& options_;
+  std::int64_t acl_bytes_left_;
+  bool multi_ = false;
+};
+
+void WriteResult(Op op, const coord::ZnodeResult& result, JuteWriter* out) {
+  const bool both = op == Op::kCreate2 || op == Op::kCreateContainer || op == Op::kCreateTtl;
+  if (both || op == Op::kCreate || op == Op::kCreateIfNotExists) out->Buffer(result.path);
+  if (both || op == Op::kSetData || op == Op::kSetAcl) out->Stat(result.stat);
+}
+
+}  // namespace
+
+bool IsWrite(Op op) {
+  switch (op) {
+    case Op::kCreate:
+    case Op::kCreate2:
+    case Op::kCreateContainer:
+    case Op::kCreateTtl:
+    case Op::kDelete:
+    case Op::kSetData:
+    case Op::kSetAcl:
+    case Op::kCheck:
+    case Op::kMulti:
+    case Op::kCheckNotExists:
+    case Op::kCreateIfNotExists:
+    case Op::kRemoveRecursive:
+      return true;
+    default:
+      return false;
+  }
+}
+
+std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identity& who, const Options& options) {
+  return WriteParser(body, who, options).Parse(op);
+}
+
+Code AnswerWrite(Op op, const std::vector<Op>& parts, const coord::ZnodesWritten& written, JuteWriter* out) {
+  const std::size_t passed = written.results.size();
+  if (op != Op::kMulti) {
+    if (passed > 0) WriteResult(op, written.results[0], out);
+    return written.code;
+  }
+  for (std::size_t at = 0; at < parts.size(); ++at) {
+    if (at >= passed) {
+      out->ErrorOfMulti(at == passed ? written.code : Code::kNotAttempted);
+    } else if (written.code != Code::kOk) {
+      out->ErrorOfMulti(Code::kOk);
+    } else {
+      WriteResult(parts[at], written.results[at], &out->PartOfMulti(parts[at]));
+    }
+  }
+  out->EndOfMulti();
+  return Code::kOk;
+}
+
+}  // namespace quorate::frontend::zookeeper

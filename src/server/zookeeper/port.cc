@@ -1,0 +1,75 @@
+#include "server/zookeeper/port.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "frontend/zookeeper/service.h"
+#include "net/acceptor.h"
+#include "net/tcp_stream.h"
+#include "server/zookeeper/settings.h"
+#include "server/zookeeper/socket.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+constexpr std::uint64_t kElectionsWaitedFor = 5;  // of the shortest
+
+class OpenPort final : public Port {
+ public:
+  explicit OpenPort(const Surroundings& around)
+      : around_(around),
+        settings_(*around.config.zookeeper),
+        service_(ServiceOptions(), MakeHooks(),
+                 {around.backend, around.host.machine().znodes(), around.executor, around.clock, around.random}) {}
+  ~OpenPort() override {
+    for (const auto& acceptor : acceptors_) acceptor->Close();
+  }
+
+  Status Start() {
+    for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
+    return Status::Ok();
+  }
+
+ private:
+  frontend::zookeeper::Options ServiceOptions() const {
+    frontend::zookeeper::Options options = settings_.service;
+    options.leaderless_ns = std::max(options.leaderless_ns, kElectionsWaitedFor * around_.config.election_ns);
+    if (options.connections_max == 0 || options.connections_max > around_.descriptors) {
+      options.connections_max = around_.descriptors;
+    }
+    return options;
+  }
+
+  frontend::zookeeper::Hooks MakeHooks() {
+    frontend::zookeeper::Hooks hooks;
+    return hooks;
+  }
+
+  Status Listen(const env::HostPort& address) {
+    const auto acceptor =
+        std::make_shared<net::Acceptor>(around_.reactor.context(), [this](net::Acceptor::Protocol::socket socket) {
+          auto stream = std::make_unique<net::TcpStream>(around_.reactor, std::move(socket));
+          std::make_shared<Socket>(around_.reactor, std::move(stream))->Serve(service_);
+        });
+    acceptors_.push_back(acceptor);
+    RETURN_IF_ERROR(acceptor->Bind(address.host, address.port).status());
+    acceptor->Accept();
+    return Status::Ok();
+  }
+
+  const Surroundings around_;
+  const Settings& settings_;
+  frontend::zookeeper::Service service_;
+  std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Port>> Port::Open(const Surroundings& around) {
+  auto port = std::make_unique<OpenPort>(around);
+  RETURN_IF_ERROR(port->Start());
+  return std::unique_ptr<Port>(std::move(port));
+}
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,28 @@
+// Settings: what ZooKeeper's port was asked for, checked. docs/compat/zookeeper.md lists the keys.
+//
+// Made by server::Validate. Plain values, no thread rule.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "env/posix/host_port.h"
+#include "frontend/zookeeper/options.h"
+#include "server/zookeeper/properties.h"
+
+namespace quorate::server::zookeeper {
+
+struct Settings {
+  std::vector<env::HostPort> listen;  // in the clear
+
+  frontend::zookeeper::Options service;
+
+  std::uint64_t tick_ms = 2'000;
+
+  std::uint64_t reap_every_ms = 60'000;
+};
+
+// INVALID_ARGUMENT names the key, where it stands and what is wrong.
+Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties properties);
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,35 @@
+// Socket: moves the bytes between one stream and its zookeeper::Connection.
+//
+// Made by Port. Thread rule: the reactor's thread. It lives until its connection is dropped. A closed one first sends
+// what is left and then reads to the end: closing with unread input would reset the stream, and lose the last answers.
+#pragma once
+
+#include <memory>
+
+#include "frontend/zookeeper/service.h"
+#include "net/reactor.h"
+#include "net/stream.h"
+
+namespace quorate::server::zookeeper {
+
+class Socket final : public net::StreamEvents, public net::Flushable, public std::enable_shared_from_this<Socket> {
+ public:
+  Socket(net::Reactor& reactor, std::unique_ptr<net::Stream> stream) : reactor_(reactor), stream_(std::move(stream)) {}
+  void Serve(frontend::zookeeper::Service& service);
+
+ private:
+  void OnReadable() override;
+  void OnWritable() override;
+  void FlushNow() override;
+  void OnSent(const net::IoResult& put, std::string_view bytes) override;
+  void Wake();
+  void ReadIfWanted();
+
+  net::Reactor& reactor_;
+  const std::unique_ptr<net::Stream> stream_;
+  std::shared_ptr<frontend::zookeeper::Connection> connection_;  // and that has this; null at the end
+  bool awaits_input_ = false, awaits_room_ = false;
+  bool input_ended_ = false, output_ended_ = false;
+};
+
+}  // namespace quorate::server::zookeeper
