@@ -1,0 +1,137 @@
+"""Ensembles for the tests in this folder: Quorate with its ZooKeeper port, or Debian's ZooKeeper.
+
+    with ensemble(3, {"tickTime": 500}) as servers:
+        client = servers.members[0].connect()
+
+Settings are keys of zoo.cfg, or system properties without "zookeeper.". QUORATE_REAL_ZOOKEEPER=1 puts a real ZooKeeper in Quorate's place, which
+shows that a test asks for what ZooKeeper does.
+"""
+import os
+import pathlib
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "process"))
+import cluster  # noqa: E402
+import wire  # noqa: E402
+from cluster import PATIENCE_SECONDS, free_ports, wait_for  # noqa: E402
+
+REAL = os.environ.get("QUORATE_REAL_ZOOKEEPER") == "1"
+JAR = "/usr/share/java/zookeeper.jar"
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx512m"]  # what starts with the least CPU
+
+
+def as_text(value):
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+class Server(cluster.Member):
+    """`address` is the port for ZooKeeper's clients."""
+
+    def __init__(self, servers, index):
+        super().__init__(servers, index, free_ports(3))
+        self.address = f"127.0.0.1:{free_ports(1)[0]}"
+
+    def connect(self, *arguments, **how):
+        """A wire.Connection, once the server serves."""
+        def attempt():
+            assert self.process.poll() is None, f"{self.name} has ended"
+            # A ZooKeeper that is starting may leave a connection open and unanswered.
+            return wire.Connection(self.address, *arguments, **how, patience=self.greeting_seconds)
+        connection = wait_for(f"{self.name} to serve", attempt)
+        connection.socket.settimeout(PATIENCE_SECONDS)
+        return connection
+
+    def healthy(self):
+        self.connect().close()
+        return True
+
+
+class QuorateServer(Server):
+    greeting_seconds = PATIENCE_SECONDS
+
+    def start(self, *extra):
+        settings = [word for key, value in self.cluster.settings.items() for word in ("--zookeeper", f"{key}={as_text(value)}")]
+        return super().start("--listen-zookeeper", self.address, *settings, *extra)
+
+    def leads(self):
+        return self.metric("quorate_is_leader")
+
+
+class RealServer(Server):
+    greeting_seconds = 5
+
+    def start(self, *java_flags):
+        members = self.cluster.members
+        settings = {"tickTime": 3000, "initLimit": 100, "syncLimit": 50, "admin.enableServer": False, "forceSync": "no", "preAllocSize": 1024,
+                    "dataDir": self.data_dir, "clientPortAddress": "127.0.0.1", "clientPort": self.address.split(":")[1], **self.cluster.settings}
+        if len(members) > 1:
+            settings |= {f"server.{n}": f"{member.peer}:{member.admin.split(':')[1]}" for n, member in enumerate(members, 1)}
+        self.data_dir.mkdir(exist_ok=True)
+        (self.data_dir / "myid").write_text(str(members.index(self) + 1))
+        (self.data_dir / "zoo.cfg").write_text("".join(f"{key}={as_text(value)}\n" for key, value in settings.items()))
+        # ZooKeeper makes a property "zookeeper.KEY" of a key that it does not know; these have no such prefix.
+        bare = [f"-D{key}={as_text(value)}" for key, value in settings.items() if key.startswith(("jute.", "znode.", "readonlymode."))]
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen([*JAVA, *bare, *self.cluster.flags, *java_flags, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+                                             "-cp", f"{JAR}:/usr/share/java/slf4j-simple.jar", "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+                                             self.data_dir / "zoo.cfg"], stdout=log, stderr=log)
+        return self
+
+    def leads(self):
+        return {"Mode: leader", "Mode: standalone"} & set(wire.word(self.address, "srvr").splitlines())
+
+
+class Ensemble(cluster.Cluster):
+    """`flags` are for `quorate serve`, or for java."""
+
+    def __init__(self, size=1, settings=None, start=True, flags=(), protocol=cluster.PROTOCOL):
+        super().__init__(0, protocol, start, flags)
+        self.size, self.settings = size, dict(settings or {})
+        self.members = [self.server(self, index) for index in range(size)]
+
+    def __enter__(self):
+        try:
+            return super().__enter__()
+        except BaseException:
+            self.__exit__(*sys.exc_info())
+            raise
+
+    @property
+    def hosts(self):
+        return ",".join(member.address for member in self.members)
+
+    def running(self):
+        return [member for member in self.members if member.process and member.process.poll() is None]
+
+    def connect(self, *arguments, **how):
+        return self.running()[0].connect(*arguments, **how)
+
+    def leader(self):
+        return wait_for("a leader", lambda: next((member for member in self.running() if member.leads()), None))
+
+    def leader_first(self):
+        leader = self.leader()
+        return [leader, *(member for member in self.running() if member is not leader)]
+
+
+class Quorate(Ensemble):
+    server = QuorateServer
+
+
+class ZooKeeper(Ensemble):
+    server = RealServer
+
+
+ensemble = ZooKeeper if REAL else Quorate
+
+
+def ours(test):
+    """Marks a test of what ZooKeeper does not promise."""
+    test.ours = True
+    return test
+
+
+def run(tests):
+    cluster.run([test for test in tests if not REAL or not hasattr(test, "ours") or test.__name__ in sys.argv[1:]])
