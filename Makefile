@@ -39,6 +39,9 @@ package: build
 image: build packages-image
 	@tools/make-image
 
+test test-full test-sanitize: packages-zookeeper packages-zookeeper-clients
+test-full: packages-zookeeper-users
+
 test: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests
 

@@ -6,8 +6,10 @@
 Settings are keys of zoo.cfg, or system properties without "zookeeper.". QUORATE_REAL_ZOOKEEPER=1 puts a real ZooKeeper in Quorate's place, which
 shows that a test asks for what ZooKeeper does.
 """
+import contextlib
 import os
 import pathlib
+import signal
 import subprocess
 import sys
 
@@ -33,12 +35,14 @@ class Server(cluster.Member):
         super().__init__(servers, index, free_ports(3))
         self.address = f"127.0.0.1:{free_ports(1)[0]}"
 
-    def connect(self, *arguments, **how):
+    def connect(self, session=None, timeout_ms=None, zxid=0, **how):
         """A wire.Connection, once the server serves."""
+        timeout_ms = int(self.cluster.settings.get("maxSessionTimeout", 30_000)) if timeout_ms is None else timeout_ms
+
         def attempt():
             assert self.process.poll() is None, f"{self.name} has ended"
             # A ZooKeeper that is starting may leave a connection open and unanswered.
-            return wire.Connection(self.address, *arguments, **how, patience=self.greeting_seconds)
+            return wire.Connection(self.address, session, timeout_ms, zxid, **how, patience=self.greeting_seconds)
         connection = wait_for(f"{self.name} to serve", attempt)
         connection.socket.settimeout(PATIENCE_SECONDS)
         return connection
@@ -46,6 +50,15 @@ class Server(cluster.Member):
     def healthy(self):
         self.connect().close()
         return True
+
+    @contextlib.contextmanager
+    def frozen(self):
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
+        try:
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
 
 
 class QuorateServer(Server):
@@ -119,6 +132,11 @@ class Ensemble(cluster.Cluster):
 class Quorate(Ensemble):
     server = QuorateServer
 
+    def __init__(self, *arguments, **how):
+        super().__init__(*arguments, **how)
+        if self.size > 1 and "--election-timeout" not in self.flags:  # an election closes connections; a busy machine is not to cause one
+            self.flags = [*self.flags, "--election-timeout", "1500ms"]
+
 
 class ZooKeeper(Ensemble):
     server = RealServer
@@ -133,5 +151,23 @@ def ours(test):
     return test
 
 
-def run(tests):
+def same(got, expected):
+    assert got == expected, f"line {sys._getframe(1).f_lineno}: {repr(got)[:600]} in place of {repr(expected)[:600]}"
+
+
+@contextlib.contextmanager
+def raises(kind):
+    try:
+        yield
+    except kind:
+        return
+    raise AssertionError(f"line {sys._getframe(2).f_lineno}: no {kind.__name__}")
+
+
+def run(tests, slow=()):
+    """`slow` ones run by name, or with --slow."""
+    if sys.argv[1:] == ["--slow"]:
+        tests, sys.argv[1:] = slow, []
+    elif sys.argv[1:]:
+        tests = [*tests, *slow]
     cluster.run([test for test in tests if not REAL or not hasattr(test, "ours") or test.__name__ in sys.argv[1:]])

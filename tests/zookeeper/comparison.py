@@ -1,0 +1,187 @@
+"""Plays a sequence of sequences.py on two ensembles, step by step, and finds the first difference that a client could rely on.
+
+Everything must be equal, and in the same order on each connection, but for this:
+
+- zxids in Stats correspond one to one and in order; those of replies never fall and cover the Stats
+- the owners of ephemerals are the corresponding sessions
+- times are today's, and one zxid has one time
+- children, ephemerals, identities and the events of one session's end have no order
+"""
+import collections
+import itertools
+import struct
+import time
+
+import wire as zk
+from sequences import DAY_MS, QUOTAS, SEEN, SUPER
+
+TIMEOUT_MS = 3_600_000
+Difference = collections.namedtuple("Difference", "kind step session expected got")
+Answer = collections.namedtuple("Answer", "to zxid error value")
+
+
+class Differs(Exception):
+    pass
+
+
+def require(condition, what):
+    if not condition:
+        raise Differs(what)
+
+
+class Side:
+    """The sessions of one sequence on one ensemble; leaves the tree empty. Each new connection goes to the next member."""
+
+    def __init__(self, servers, patience, fence):
+        self.members, self.patience, self.fence = itertools.cycle(servers.members), patience, fence
+        self.connected, self.lost, self.owners = {}, {}, {0: "nobody"}
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for session in {*self.connected, *self.lost}:
+            with self.connection(session) as client:
+                client.send(zk.close_session())
+                client.rest()
+        client = next(self.members).connect(timeout_ms=TIMEOUT_MS)
+        client.all_ok([zk.add_auth("digest", SUPER.encode()), zk.sync()])
+        found, level = [], ["", QUOTAS]
+        while level:
+            names = client.all_ok(zk.get_children(path or "/") for path in level)
+            level = [f"{path}/{name}" for path, its in zip(level, names) for name in its if (path, name) != ("", "zookeeper")]
+            found += level
+        client.all_ok(map(zk.delete, reversed(found)))
+        client.send(zk.close_session())
+        client.rest()
+
+    def connection(self, session):
+        if session not in self.connected:
+            identity, seen = self.lost.get(session, (None, 0))
+            client = self.connected[session] = next(self.members).connect(identity, TIMEOUT_MS, seen)
+            client.socket.settimeout(self.patience)
+            client.call(self.fence)
+            self.owners.setdefault(client.session.id, len(self.owners))
+        return self.connected[session]
+
+    def hang_up(self, session):
+        if client := self.connected.pop(session, None):
+            self.lost[session] = client.session, client.zxid
+            client.drop()
+
+    def listen(self, session, requests):
+        client, heard = self.connected[session], []
+        try:
+            for request in requests:
+                while isinstance(message := client.receive(), zk.Event):
+                    heard.append(message)
+                heard.append(Answer("fence" if request is self.fence else request.name, *message[1:]))
+                if request.name == "close_session" or message.error == zk.Error.AUTH_FAILED:
+                    heard.append(client.receive())  # which should find the connection closed
+        except (OSError, AssertionError, struct.error) as error:
+            heard.append(str(error))
+            self.hang_up(session)
+        return heard
+
+    def play(self, step):
+        """What each session hears."""
+        heard = collections.defaultdict(list)
+        if not step.requests:
+            self.hang_up(step.session)
+            return heard
+        seen = self.lost.get(step.session, (None, 0))[1]
+        self.connection(step.session).send(*(one._replace(arguments=[seen if x is SEEN else x for x in one.arguments]) for one in step.requests))
+        heard[step.session] = self.listen(step.session, step.requests)
+        for client in self.connected.values():
+            client.send(self.fence)
+        for session in list(self.connected):
+            heard[session] += self.listen(session, [self.fence])
+        if step.requests[-1].name == "close_session":
+            self.lost.pop(step.session, None)
+            for messages in heard.values():
+                messages[:] = [one for kind, run in itertools.groupby(messages, type) for one in (sorted(run) if kind is zk.Event else run)]
+        return heard
+
+
+def kind_of(message):
+    if isinstance(message, Answer):
+        return f"{message.to} {message.error!r}"
+    return f"event {message.change!r}" if isinstance(message, zk.Event) else str(message)[:40]
+
+
+class Judge:
+    """Raises Differs. Of two arguments the first is ZooKeeper's."""
+
+    def __init__(self, expected_owners, owners):
+        self.expected_owners, self.owners = expected_owners, owners
+        self.zxids, self.times, self.seen, self.header = {0: 0}, {}, collections.Counter(), 0
+
+    def message(self, session, expected, got):
+        if isinstance(expected, zk.Event) != isinstance(got, zk.Event):
+            raise Differs(f"{kind_of(got)} is too much or early" if isinstance(got, zk.Event) else f"{kind_of(expected)} is missing or late")
+        require(kind_of(expected) == kind_of(got), f"{kind_of(got)} in place of {kind_of(expected)}")
+        if not isinstance(got, Answer):
+            return require(expected == got, f"the fields of {kind_of(got)}")
+        if expected.zxid <= 0:
+            require(got.zxid == expected.zxid, f"the zxid of {kind_of(got)}")
+        else:
+            require(got.zxid >= self.seen[session], f"the zxid falls at {kind_of(got)}")
+            self.header = self.seen[session] = got.zxid
+        self.value(got.to, expected.value, got.value)
+
+    def value(self, name, expected, got):
+        require(type(expected) is type(got), f"{name}: null or not")
+        if isinstance(got, zk.Stat):
+            return self.stat(expected, got)
+        if isinstance(got, zk.Result):
+            require(expected[:2] == got[:2], f"{name}: result {got[:2]} in place of {expected[:2]}")
+        if not isinstance(got, (list, tuple)):
+            return require(expected == got, f"{name}: a value")
+        require(len(expected) == len(got), f"{name}: a count")
+        if isinstance(got, list) and (name == "who_am_i" or all(isinstance(one, str) for one in got)):
+            expected, got = sorted(expected), sorted(got)
+        for pair in zip(expected, got):
+            self.value(name, *pair)
+
+    def stat(self, expected, got):
+        for field in ("version", "cversion", "aversion", "length", "children"):
+            require(getattr(expected, field) == getattr(got, field), f"Stat: {field}")
+        require(self.expected_owners.get(expected.owner, expected.owner) == self.owners.get(got.owner, got.owner), "Stat: owner")
+        for field in ("czxid", "mzxid", "pzxid"):
+            theirs, ours = getattr(expected, field), getattr(got, field)
+            require(all((a < theirs, a > theirs) == (b < ours, b > ours) for a, b in self.zxids.items()), f"Stat: {field}")
+            require(ours <= self.header, "the zxid of a reply is below its Stat's")
+            self.zxids[theirs] = ours
+        for zxid, theirs, ours in ((got.czxid, expected.ctime, got.ctime), (got.mzxid, expected.mtime, got.mtime)):
+            require(abs(ours - time.time() * 1000) < DAY_MS if theirs else ours == 0, "Stat: a time")
+            require(self.times.setdefault(zxid, ours) == ours, "Stat: two times for one zxid")
+
+
+class Pair:
+    """`tally` counts what has been found equal, by kind."""
+
+    def __init__(self, reference, tested, patience):
+        self.reference, self.tested, self.patience, self.tally = reference, tested, patience, collections.Counter()
+
+    def differences(self, steps, distort=list):
+        """`distort` changes what a session has heard from the tested ensemble."""
+        # All events so far come before its answer. A lone server needs no sync for that.
+        fence = zk.sync() if self.tested.size > 1 else zk.exists("/fence")
+        with Side(self.reference, self.patience, fence) as reference, Side(self.tested, self.patience, fence) as tested:
+            judge = Judge(reference.owners, tested.owners)
+            for index, step in enumerate(steps):
+                expected, got = reference.play(step), tested.play(step)
+                for session in {**expected, **got}:
+                    heard = distort(got[session])
+                    try:
+                        for pair in itertools.zip_longest(expected[session], heard):
+                            judge.message(session, *pair)
+                            self.tally[kind_of(pair[0])] += 1
+                    except Differs as differs:
+                        yield Difference(str(differs), index, session, expected[session], heard)
+
+    def first_difference(self, steps, distort=list):
+        differences = self.differences(steps, distort)
+        first = next(differences, None)
+        differences.close()
+        return first

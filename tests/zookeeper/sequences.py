@@ -1,0 +1,214 @@
+"""Random calls of several sessions, made from a seed alone, to which ZooKeeper has exactly one answer. For back_to_back_test.py.
+
+Each seed leaves some families of operations out, so that the others meet often. Only BASE and its quota are changed: the root's Stat would carry
+over from one sequence to the next. Never made, because ZooKeeper's answer depends on its threads or does not come:
+
+- addAuth in a pipeline: it overtakes
+- a pipeline under a quota: writes under way are not counted
+- a `check` outside a multi that succeeds: it is not answered
+- createTTL with a negative time and flags that are not a TTL's: the server ends and cannot read its log again
+"""
+import random
+import typing
+
+import wire as zk
+
+BASE, QUOTAS, SESSIONS = "/t", "/zookeeper/quota", 3
+SUPER = "super:secret"
+LOGINS = ["ann:1", "bob:2"]
+SEEN = "SEEN"  # in setWatches: the zxid that the session had seen when it last lost its connection
+DAY_MS = 86_400_000
+
+PATHS = [BASE + tail for tail in ["", "/a", "/a", "/a", "/b", "/b", "/ab", "/a/a", "/a/b", "/a/a/a", "/b/a", "/a0000000001", "/a/a0000000000"]]
+ODD_PATHS = ["t", "t/a", "//t", *(BASE + tail for tail in [
+    "/", "/a/", "//a", "/.", "/..", "/a/..", "/./a", "/...", "/.a", "/a b", "/a-", "/a\0", "/\1", "/\x7f", "/\x9f", "/\xa0", "/é", "/\ud7ff",
+    "/\ue000", "/\uf900", "/\uffef", "/\ufff0", "/\U0001f600", "/zookeeper", "/x/\1", "/x/y/", "/" + "n" * 300])]
+IDS = [("world", "anyone"), ("world", "anyone"), ("auth", ""), ("ip", "127.0.0.1"), ("ip", "127.0.0.0/8"), ("ip", "127.0.1.0/24"),
+       *(("digest", zk.digest(login)) for login in LOGINS)]
+ODD_IDS = [("world", "ann"), ("auth", "ann"), ("auth", None), ("digest", "ann"), ("digest", "a:b:c"), ("digest", "ann:"), ("digest", ":x"),
+           ("ip", "127.0.0"), ("ip", "127.0.0.1/33"), ("ip", "127.0.0.256"), ("ip", "0.0.0.0/0"), ("super", ""), ("other", "x"), ("", "")]
+
+
+class Step(typing.NamedTuple):
+    """A session sends these at once, having connected if it has to; with none it hangs up."""
+    session: int
+    requests: list
+
+    def __str__(self):
+        return f"{'ABC'[self.session]}: {'; '.join(map(repr, self.requests)) or 'hangs up'}"
+
+
+class Generator:
+    def __init__(self, seed, without=()):
+        self.random = random.Random(seed)
+        self.families = {family for family, share in FAMILIES.items() if self.random.random() < share} - set(without)
+
+    def pick(self, *choices):
+        return self.random.choice(choices)
+
+    def some(self, make, least, most):
+        return [make() for _ in range(self.random.randint(least, most))]
+
+    def chance(self, family, share):
+        return family in self.families and self.random.random() < share
+
+    def path(self):
+        return self.pick(*ODD_PATHS) if self.chance("paths", 0.15) else self.pick(*PATHS)
+
+    def path_or_root(self):
+        return "/" if self.random.random() < 0.1 else self.path()
+
+    def data(self):
+        return None if self.chance("nulls", 0.2) else self.pick(b"", b"x", b"\0\xff", b"0123456789")
+
+    def version(self):
+        return self.pick(-2, 2**31 - 1, -2**31) if self.chance("numbers", 0.1) else self.pick(-1, -1, -1, -1, 0, 0, 1, 2)
+
+    def acl(self):
+        if self.chance("nulls", 0.05):
+            return self.pick(None, [])
+        if not self.chance("acls", 0.5):
+            return zk.OPEN
+        entries = self.some(self.entry, 1, 3)
+        return entries + self.pick([], [], entries[:1])
+
+    def entry(self):
+        rights = self.pick(32, -1) if self.chance("numbers", 0.05) else self.pick(zk.ALL, self.random.randrange(32))
+        return (rights, *self.pick(*(ODD_IDS if self.chance("ids", 0.15) else IDS)))
+
+    def create(self):
+        fields = self.path(), self.data(), self.acl()
+        if self.chance("flags", 0.15):
+            flags = self.random.randint(-1, 8)
+            return self.pick(*(make(*fields, flags) for make in (zk.create, zk.create2, zk.create_container)),
+                             zk.create_ttl(*fields, flags, self.pick(DAY_MS, -1 if flags > 4 else DAY_MS, 0, 2**40 - 1, 2**40)))
+        if self.chance("modes", 0.3):
+            return self.pick(zk.create_container(*fields), zk.create_ttl(*fields, self.pick(zk.TTL, zk.TTL_SEQUENCE), DAY_MS))
+        return self.pick(zk.create, zk.create2)(*fields, self.pick(0, 0, 0, 0, 1, 1, 2, 3))
+
+    def write(self):
+        path = self.path()
+        return self.pick(self.create(), self.create(), zk.set_data(path, self.data(), self.version()),
+                         zk.delete(BASE + "/a" if path == BASE else path, self.version()))
+
+    def multi(self):
+        """Random operations seldom succeed together, so half of the multis are about a node that they make."""
+        if self.pick(True, False):
+            return zk.multi(self.some(lambda: self.pick(self.write(), self.write(), zk.check(self.path(), self.version())), 0, 3))
+        path = self.path()
+        life = [zk.set_data(path, self.data(), 0), zk.check(path, 1), zk.create2(path + "/a", b"", zk.OPEN, self.pick(0, 1, 2)),
+                zk.set_data(path), zk.delete(path + "/a"), zk.delete(path), zk.create2(path)]
+        return zk.multi([zk.create2(path, self.data(), self.acl()), *life[:self.random.randint(0, 7)], *self.some(self.write, 0, 1)])
+
+    def read(self, *kinds):
+        return self.pick(*kinds)(self.path(), self.chance("watches", 0.7))
+
+    def set_watches(self):
+        lists = self.some(lambda: self.some(self.path, 0, 2), 5, 5)
+        zxid = self.pick(SEEN, SEEN, SEEN, 0, 2**62)
+        return zk.set_watches2(zxid, *lists) if self.chance("persistent", 0.6) else zk.set_watches(zxid, *lists[:3])
+
+    def request(self):
+        if self.chance("multi", 0.2):
+            return self.multi()
+        if self.chance("multi", 0.05):
+            return zk.multi_read(self.some(lambda: self.read(zk.get_data, zk.get_children), 0, 3))
+        if self.chance("acls", 0.15):
+            return self.pick(zk.get_acl(self.path()), zk.set_acl(self.path(), self.acl(), self.version()))
+        if self.chance("persistent", 0.08):
+            return zk.add_watch(self.path_or_root(), self.pick(-1, 2) if self.chance("numbers", 0.1) else self.pick(0, 1))
+        if self.chance("removal", 0.12):
+            kind = self.pick(0, 6) if self.chance("numbers", 0.1) else self.pick(1, 2, 3)
+            return self.pick(zk.check_watches, zk.remove_watches)(self.path_or_root(), kind)
+        if self.chance("others", 0.15):
+            return self.pick(zk.get_ephemerals(self.pick(self.path_or_root(), self.path(), "", " /t/a ", None)), zk.who_am_i(), zk.ping(),
+                             zk.get_all_children_number(self.path_or_root()), zk.sync(self.path()), zk.check(self.path(), 9999),
+                             zk.get_children("/", True))
+        return self.pick(self.write(), self.read(zk.exists, zk.get_data, zk.get_children, zk.get_children2))
+
+    def login(self):
+        if self.chance("ids", 0.3):
+            return zk.add_auth(*self.pick(("ip", b"x"), ("digest", b"ann"), ("digest", b""), ("digest", b"a:b:c"), ("world", b"anyone"), ("x", b"")))
+        return zk.add_auth("digest", self.pick(*LOGINS, *LOGINS, "ann:wrong", SUPER).encode())
+
+    def quota(self):
+        """As zkCli's setquota, listquota and delquota do it."""
+        folder = QUOTAS + BASE + "/a"
+        limits, stats = folder + "/zookeeper_limits", folder + "/zookeeper_stats"
+        count, size = self.pick(1, 2, 4), self.pick(1, 10, 25)
+        limit = self.pick(f"count={count},bytes=-1", f"count=-1,bytes=-1=;byteHardLimit={size};countHardLimit=-1",
+                          f"count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit={count}").encode()
+        make = [zk.create(QUOTAS + BASE), zk.create(folder), zk.create(limits, limit), zk.create(stats, b"count=0,bytes=0")]
+        return self.pick(make, make, *[[zk.get_data(stats, True)]] * 4, [zk.set_data(limits, limit)], [zk.delete(limits), zk.delete(stats)])
+
+    def steps(self, count):
+        away = set()
+        yield Step(0, [zk.create(BASE)])
+        for _ in range(count):
+            session = self.random.randrange(SESSIONS)
+            if session in away:
+                if self.pick(True, False):
+                    away.remove(session)
+                    yield Step(session, self.some(self.set_watches, 1, 2))
+            elif self.chance("reconnects", 0.08):
+                away.add(session)
+                yield Step(session, [])
+            elif self.chance("ends", 0.05):
+                yield Step(session, [zk.close_session()])
+            elif self.chance("acls", 0.08):
+                yield Step(session, [self.login()])
+            elif self.chance("quotas", 0.2):
+                yield from (Step(session, [request]) for request in self.quota())
+            else:
+                yield Step(session, self.some(self.request, 1, 8 if self.chance("pipelines", 0.4) and "quotas" not in self.families else 1))
+        yield Step(0, [zk.add_auth("digest", SUPER.encode())])
+        yield Step(0, [read(path) for path in sorted(set(PATHS)) for read in (zk.get_data, zk.get_children, zk.get_acl)])
+
+
+# The share of the seeds that have each. The last five are odd values.
+FAMILIES = {"watches": 0.8, "persistent": 0.5, "removal": 0.4, "multi": 0.6, "acls": 0.4, "modes": 0.5, "others": 0.5, "reconnects": 0.5, "ends": 0.6,
+            "quotas": 0.2, "pipelines": 0.7, "paths": 0.3, "nulls": 0.3, "numbers": 0.3, "flags": 0.3, "ids": 0.3}
+
+
+def sequence(seed, without=()):
+    return list(Generator(seed, without).steps(60))
+
+
+def about_the_root():
+    """For servers that nobody has written to."""
+    paths = ["/", "", "/zookeeper", QUOTAS]
+    reads = [read(path) for path in paths for read in (zk.get_data, zk.get_children2, zk.get_acl, zk.get_all_children_number)]
+    refused = [write(path) for path in [*paths, "/zookeeper/config"] for write in (zk.create, zk.delete)] + [zk.set_data("/zookeeper/config")]
+    writes = [zk.get_children("/", True), zk.exists("/", True), zk.create("/", b"", zk.OPEN, zk.SEQUENCE), zk.set_data("/", b"x"), zk.set_data(""),
+              zk.set_acl("/", zk.OPEN), zk.create("/zookeeper/x"), zk.delete("/zookeeper/x")]
+    return [Step(0, [request]) for request in reads + refused + writes + reads]
+
+
+def without_one(items):
+    return [items[:index] + items[index + 1:] for index in range(len(items)) if len(items) > 1]
+
+
+def simpler(step):
+    """The step with a request less, or with an element less in a list of a request."""
+    yield from (step._replace(requests=requests) for requests in without_one(step.requests))
+    for index, request in enumerate(step.requests):
+        for place, argument in enumerate(request.arguments):
+            for shorter in without_one(argument) if isinstance(argument, list) else []:
+                changed = request._replace(arguments=(*request.arguments[:place], shorter, *request.arguments[place + 1:]))
+                yield step._replace(requests=[*step.requests[:index], changed, *step.requests[index + 1:]])
+
+
+def shrink(steps, fails):
+    """A short sequence of which fails() still holds."""
+    def fewer(steps, span):
+        for end in range(len(steps) - 1, 0, -span):
+            if fails(fewer_steps := steps[:max(0, end - span)] + steps[end:]):
+                steps = fewer_steps
+        return steps
+
+    for span in (16, 4, 1):
+        steps = fewer(steps, span)
+    for index in reversed(range(len(steps))):
+        while found := next(filter(fails, ([*steps[:index], step, *steps[index + 1:]] for step in simpler(steps[index]))), None):
+            steps = found
+    return fewer(steps, 1)
