@@ -39,7 +39,7 @@ package: build
 image: build packages-image
 	@tools/make-image
 
-test test-full test-sanitize: packages-zookeeper packages-zookeeper-clients
+test test-full: packages-zookeeper packages-zookeeper-clients
 test-full: packages-zookeeper-users
 
 test: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
@@ -62,6 +62,7 @@ bench: build packages-peers packages-zookeeper
 	@tools/run-bench
 	@bench/protocols.py
 	@bench/locks.py
+	@bench/zookeeper.py
 	@bench/cores.py
 
 fuzz: packages-build packages-fuzz

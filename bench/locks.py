@@ -82,10 +82,10 @@ def bench(cluster: typing.Any, seconds: float, words: str) -> Figure:
     return Figure(report["ops_per_s"], report["server_cpu_us_per_op"])
 
 
-def recipe(program: pathlib.Path, cluster: ZooKeeper, seconds: float, clients: int, locks: int) -> Figure:
+def recipe(program: pathlib.Path, cluster: ZooKeeper, seconds: float, *words: object) -> Figure:
     """A round in which a connection fails does not count against ZooKeeper: it is made again."""
     for _ in range(3):
-        command = [*map(str, (program, clients, locks, WARMUP_SECONDS, seconds)), *leader_first(cluster)]
+        command = [*map(str, (program, *words, WARMUP_SECONDS, seconds)), *leader_first(cluster)]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as load:
             assert load.stdout
             load.stdout.readline()
@@ -95,7 +95,7 @@ def recipe(program: pathlib.Path, cluster: ZooKeeper, seconds: float, clients: i
         if load.returncode == 0 and grants > 0:
             return Figure(grants / seconds, used * 1e6 / grants)
         print(*map(cluster.status, cluster.clients), file=sys.stderr)
-    sys.exit(f"{cluster.name} grants no locks")
+    sys.exit(f"{cluster.name} does not serve {program.name}")
 
 
 def medians(rounds: int, *loads: typing.Callable[[], Figure]) -> list[Figure]:

@@ -181,7 +181,7 @@ def a_million_children_are_listed():
 
 
 def refuses(server, source):
-    with raises(zk.Closed):
+    with raises(ConnectionError):
         zk.Connection(server.address, source=source)
 
 

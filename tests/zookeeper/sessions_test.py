@@ -225,7 +225,7 @@ def a_member_that_is_behind_a_client_does_not_serve_it():
         leader, behind, _ = servers.leader_first()
         client = leader.connect()
         for session in (None, client.session):
-            with raises(zk.Closed):
+            with raises(ConnectionError):
                 zk.Connection(behind.address, session, zxid=0x15_0000_0000)
         behind.kill()
         client.all_ok([zk.create("/a"), *[zk.set_data("/a", bytes(1000))] * 500])
@@ -259,10 +259,11 @@ def a_read_after_sync_is_current_on_a_leader_that_has_been_replaced():
 
 
 def a_minority_serves_reads_to_those_who_ask_for_that():
-    with ensemble(3, SETTINGS | {"readonlymode.enabled": True}) as servers:
+    local = {"localSessionsEnabled": True, "localSessionsUpgradingEnabled": True} if REAL else {}  # or ZooKeeper opens no session there
+    with ensemble(3, SETTINGS | local | {"readonlymode.enabled": True}) as servers:
         leader, lone, third = servers.leader_first()
         ordinary = lone.connect()
-        ordinary.ok(zk.create("/a", b"x"))
+        ordinary.ok(zk.create("/a", b"x", zk.OPEN, zk.EPHEMERAL))
         third.kill()
         leader.kill()
         same(ordinary.rest(), [])
@@ -270,7 +271,7 @@ def a_minority_serves_reads_to_those_who_ask_for_that():
         same((reader.read_only, reader.ok(zk.get_data("/a"))[0]), (True, b"x"))
         for request in (zk.set_data("/a"), zk.create("/b"), zk.delete("/a"), zk.set_acl("/a", zk.OPEN), zk.multi([zk.delete("/a")]), zk.sync()):
             same((request, reader.call(request).error), (request, Error.NOT_READ_ONLY))
-        with raises(zk.Closed):
+        with raises(ConnectionError):
             zk.Connection(lone.address)
         leader.start()
         same(reader.rest(), [])
@@ -285,7 +286,7 @@ def a_minority_otherwise_answers_only_words():
         third.kill()
         leader.kill()
         same(client.rest(), [])
-        with raises(zk.Closed):
+        with raises(ConnectionError):
             zk.Connection(lone.address, read_only=True)
         same(zk.word(lone.address, "ruok"), "imok")
         assert zk.word(lone.address, "srvr") and zk.word(lone.address, "mntr")
@@ -382,12 +383,11 @@ def a_parent_changes_when_a_child_goes_and_not_when_it_is_set():
 
 def a_multi_fires_all_watches_or_none():
     with ensemble(1, SETTINGS) as servers:
-        client, writes = servers.connect(), [zk.set_data("/a"), zk.create2("/b")]
+        client, writes = servers.connect(), [zk.set_data("/a"), zk.create("/b")]
         client.pipeline([zk.create("/a"), zk.exists("/a", True), zk.exists("/b", True), zk.get_children("/", True)])
         failed = client.call(zk.multi([writes[0], zk.check("/a", 0), writes[1]]))
         same((failed.error, errors(failed.value), client.events_so_far()), (Error.OK, [Error.OK, Error.BAD_VERSION, Error.RUNTIME_INCONSISTENCY], []))
-        changed, created = client.ok(zk.multi(writes))
-        same(changed.value.mzxid, created.value[1].czxid)
+        same(client.ok(zk.multi(writes))[0].value.mzxid, client.ok(zk.exists("/b")).czxid)
         same(client.events, [Event(Change.DATA, "/a"), Event(Change.CREATED, "/b"), Event(Change.CHILDREN, "/")])
 
 

@@ -1,0 +1,238 @@
+#!/usr/bin/env python3
+"""Quorate's ZooKeeper port beside Debian's ZooKeeper, under the same clients; prints a table for each size of ensemble.
+
+    bench/zookeeper.py [--rows ROW,...] [--nodes 1,3] [--rounds N] [--seconds S] [--warmup S]
+
+Needs `tools/install-packages zookeeper`. Each row has new servers. Both sync their logs, rounds alternate, the median counts; the rows about memory
+and sessions are measured once. Clients are spread over the members; CPU and memory are those of all members together.
+"""
+import argparse
+import contextlib
+import datetime
+import functools
+import importlib
+import itertools
+import os
+import pathlib
+import resource
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import typing
+
+sys.dont_write_bytecode = True
+import locks  # noqa: E402
+
+servers = locks.servers
+sys.path.append(str(servers.ROOT / "tests/zookeeper"))
+zk: typing.Any = importlib.import_module("wire")  # which has no types
+
+SESSIONS, SESSION_SECONDS = 10_000, 30
+HEAP_STEP, STALL_SECONDS = 1.15, 10
+Ensemble = locks.ZooKeeper
+Lines = typing.Iterator[str]
+
+
+class Quorate(Ensemble):
+    """`clients` are its ZooKeeper ports."""
+
+    def __init__(self, nodes: int, directory: pathlib.Path) -> None:
+        servers.Cluster.__init__(self, "Quorate", nodes, directory, servers.quorate_command)
+        self.clients: list[str]
+        taken = self.clients + self.peers + self.admins
+        free = [address for port in servers.free_ports(4 * nodes) if (address := f"127.0.0.1:{port}") not in taken]
+        self.etcd, self.clients = self.clients, free[:nodes]
+        for command, address in zip(self.commands, self.clients):
+            command += ["--listen-zookeeper", address, "--zookeeper", "tickTime=2000", "--zookeeper", "maxClientCnxns=0",
+                        "--zookeeper", f"maxSessionsPerAddress={2 * SESSIONS}"]
+
+    def start(self, i: int) -> None:
+        servers.Cluster.start(self, i)
+
+    def healthy(self, client: str) -> bool:
+        with contextlib.suppress(OSError):
+            zk.Connection(client).close()
+            return True
+        return False
+
+    def leader(self) -> int:
+        return next(i for i, status in enumerate(map(servers.Cluster.status, self.etcd)) if status["leader"] == status["header"]["member_id"])
+
+
+class Bench(typing.NamedTuple):
+    nodes: int
+    directory: pathlib.Path
+    options: argparse.Namespace
+
+    @contextlib.contextmanager
+    def started(self, kind: type[Ensemble], heap: str = "-Xms1g -Xmx4g") -> typing.Iterator[Ensemble]:
+        with tempfile.TemporaryDirectory(dir=self.directory) as folder:
+            ensemble = kind(self.nodes, pathlib.Path(folder) / "members")
+            for command in ensemble.commands if kind is locks.ZooKeeper else []:
+                command[1:3] = [*heap.split(), "-XX:+ExitOnOutOfMemoryError"]
+            with ensemble:
+                yield ensemble
+
+    def program(self, name: str) -> pathlib.Path:
+        if not (program := self.directory / name).exists():
+            subprocess.run(["g++", "-std=c++20", "-O2", "-o", program, servers.ROOT / f"bench/{name}.cc", "-lzookeeper_st"], check=True)
+        return program
+
+
+def rates(bench: Bench, title: str, load: typing.Callable[[Ensemble, float], locks.Figure]) -> Lines:
+    with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as keeper:
+        load(keeper, bench.options.warmup * bench.nodes)
+        q, z = locks.medians(bench.options.rounds, *(functools.partial(load, one, bench.options.seconds) for one in (quorate, keeper)))
+    yield f"| {title}, a second (CPU for each) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
+
+
+def cell(figure: locks.Figure) -> str:
+    return f"{figure.rate:,.0f} ({figure.cpu_us:,.1f} us)"
+
+
+def line(title: str, ours: float, theirs: float) -> str:
+    return f"| {title} | {ours:,.1f} | {theirs:,.1f} | {f'{ours / theirs:.2f}' if theirs > 0 else ''} |"
+
+
+def requests(operation: str, connections: int, depth: int, bench: Bench) -> Lines:
+    program = bench.program("zookeeper_load")
+    return rates(bench, f"{operation}, {connections} connections" + (f" with {depth} in flight" if depth > 1 else ""),
+                 lambda ensemble, seconds: locks.recipe(program, ensemble, seconds, operation, connections, depth))
+
+
+def lock_recipe(bench: Bench) -> Lines:
+    program = bench.program("zookeeper_locks")
+    return rates(bench, "lock recipe, 64 contenders", lambda ensemble, seconds: locks.recipe(program, ensemble, seconds, 64, 1))
+
+
+def filled_mib(ensemble: Ensemble, znodes: int) -> float:
+    """Resident after they are written, a thousand to a parent, and each member has served one in a hundred."""
+    def path(n: int) -> str:
+        return f"/{n // 1000}/{n:010}"
+
+    with zk.Connection(ensemble.clients[0], patience=STALL_SECONDS) as client:
+        client.all_ok(zk.create(f"/{n}") for n in range(znodes // 1000))
+        for first in range(0, znodes, 100):
+            client.ok(zk.multi([zk.create(path(n), os.urandom(100)) for n in range(first, first + 100)]))
+    for address in ensemble.clients:
+        with zk.Connection(address, patience=STALL_SECONDS) as client:
+            client.all_ok([zk.sync(), *(zk.get_data(path(n)) for n in range(0, znodes, 100))])
+    return float(ensemble.resident_mib())
+
+
+def memory(znodes: int, bench: Bench) -> Lines:
+    with bench.started(Quorate) as quorate:
+        ours = filled_mib(quorate, znodes)
+    for step in range(20):
+        heap = round(znodes * 350 * HEAP_STEP**step / 2**20)
+        with bench.started(locks.ZooKeeper, f"-Xmx{heap}m") as keeper, contextlib.suppress(OSError):
+            theirs = filled_mib(keeper, znodes)
+            yield line(f"MiB with {znodes:,} znodes of 100 bytes (smallest heap: {heap} MiB{'' if step else ' or less'})", ours, theirs)
+            return
+    sys.exit("ZooKeeper serves them with no heap")
+
+
+def idle_and_expiring(ensemble: Ensemble) -> tuple[float, float]:
+    """KiB for a session with its connection; seconds from the last one's time-out until all their ephemerals are gone."""
+    def all_call(request: typing.Any) -> None:
+        for client in clients:
+            client.send(request)
+        if any(client.reply().error for client in clients):
+            sys.exit(f"{ensemble.name} refuses {request}")
+
+    with zk.Connection(ensemble.clients[0]) as first:
+        first.ok(zk.create("/idle"))
+    clients: list[typing.Any] = []
+    before = ensemble.resident_mib()
+    for address in itertools.islice(itertools.cycle(ensemble.clients), SESSIONS):
+        clients.append(zk.Connection(address, timeout_ms=SESSION_SECONDS * 1000))
+        if len(clients) % 1000 == 0:
+            all_call(zk.ping())
+    kib = (ensemble.resident_mib() - before) * 1024 / SESSIONS
+    all_call(zk.create("/idle/", b"", zk.OPEN, zk.EPHEMERAL_SEQUENCE))
+    for client in clients:
+        client.send(zk.ping())
+    due = time.monotonic() + SESSION_SECONDS
+    with zk.Connection(ensemble.clients[0]) as watcher:
+        while watcher.ok(zk.exists("/idle")).children:
+            time.sleep(0.02)
+    return kib, time.monotonic() - due
+
+
+def sessions(bench: Bench) -> Lines:
+    with bench.started(Quorate) as quorate:
+        ours = idle_and_expiring(quorate)
+    with bench.started(locks.ZooKeeper, "-Xms32m -Xmx1g") as keeper:
+        theirs = idle_and_expiring(keeper)
+    yield line(f"KiB for each of {SESSIONS:,} idle sessions", ours[0], theirs[0])
+    yield line("seconds to end them when all expire at once", ours[1], theirs[1])
+
+
+def gap_ms(ensemble: Ensemble) -> float:
+    """Until a client of a follower has its next write answered. Unlike real clients it comes back without a pause."""
+    leader = ensemble.leader()
+    followers = itertools.cycle(locks.leader_first(ensemble)[1:])
+    client = zk.Connection(next(followers))
+    client.ok(zk.set_data("/"))
+    killed = time.monotonic()
+    ensemble.processes[leader].kill()
+    while True:
+        with contextlib.suppress(OSError), client:
+            client.ok(zk.set_data("/"))
+            break
+        time.sleep(0.002)
+        with contextlib.suppress(OSError):
+            client = zk.Connection(next(followers), client.session, zxid=client.zxid, patience=1)
+    milliseconds = (time.monotonic() - killed) * 1000
+    ensemble.processes[leader].wait()
+    servers.Cluster.start(ensemble, leader)
+    ensemble.wait_healthy()
+    time.sleep(1)
+    return milliseconds
+
+
+def gap(bench: Bench) -> Lines:
+    if bench.nodes > 1:
+        with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as keeper:
+            rounds = [(gap_ms(quorate), gap_ms(keeper)) for _ in range(1 + bench.options.rounds)][1:]
+        yield line("ms without a write after kill -9 of the leader", *(statistics.median(its) for its in zip(*rounds)))
+
+
+ROWS: dict[str, typing.Callable[[Bench], Lines]] = {
+    "set64": functools.partial(requests, "setData", 64, 1), "set256": functools.partial(requests, "setData", 256, 1),
+    "create64": functools.partial(requests, "create", 64, 1), "create256": functools.partial(requests, "create", 256, 1),
+    "get64": functools.partial(requests, "getData", 64, 1),
+    "set8x32": functools.partial(requests, "setData", 8, 32), "get8x32": functools.partial(requests, "getData", 8, 32),
+    "locks": lock_recipe, "memory100k": functools.partial(memory, 100_000), "memory1m": functools.partial(memory, 1_000_000),
+    "sessions": sessions, "gap": gap}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--rows", default=",".join(ROWS), help="of " + ", ".join(ROWS))
+    parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--seconds", type=float, default=1, help="of each round")
+    parser.add_argument("--warmup", type=float, default=locks.JIT_SECONDS, help="seconds of a row's load for each JVM, before the rounds")
+    options = parser.parse_args()
+    if unknown := set(options.rows.split(",")) - set(ROWS):
+        parser.error(f"no such row: {', '.join(unknown)}")
+    if not locks.JAR.exists():
+        parser.error(f"{locks.JAR} is not there: tools/install-packages zookeeper")
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    with tempfile.TemporaryDirectory(prefix="bench-zookeeper-", dir=servers.ROOT / "build") as folder:
+        print(f"Measured {datetime.date.today()} at commit {servers.commit()} with `{' '.join(['bench/zookeeper.py', *sys.argv[1:]])}`: "
+              f"{options.rounds} rounds of {options.seconds:g} s. {servers.machine()}; a 200-byte append with fdatasync took "
+              f"{servers.sync_microseconds(pathlib.Path(folder)):.0f} us.")
+        for nodes in map(int, options.nodes.split(",")):
+            print(f"\n| nodes: {nodes} | Quorate | ZooKeeper | times ZooKeeper's |\n|---|---|---|---|")
+            for row in options.rows.split(","):
+                for text in ROWS[row](Bench(nodes, pathlib.Path(folder), options)):
+                    print(text, flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,161 @@
+// Load for a ZooKeeper port that costs less than the server does: one thread, requests encoded once, one read and one
+// write for each turn of a connection. Each connection has a session and a node of its own; values have 100 bytes.
+//
+//   zookeeper_load setData|getData|create CONNECTIONS IN-FLIGHT WARMUP-SECONDS SECONDS IP:PORT...
+//
+// Prints an empty line when the measured time begins, then the replies in it. Ends with 1 on any error or reply out of
+// turn. Built and run by zookeeper.py.
+#include <arpa/inet.h>
+#include <netinet/tcp.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include <array>
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace {
+
+constexpr int kCreate = 1, kGetData = 4, kSetData = 5, kCloseSession = -11;
+constexpr int kPersistent = 0, kSequence = 2, kAllRights = 31, kAnyVersion = -1;
+constexpr int kTimeoutMs = 40'000;
+
+void Must(bool good, const char* otherwise) {
+  if (good) return;
+  std::fprintf(stderr, "zookeeper_load: %s\n", otherwise);
+  std::exit(1);
+}
+
+std::string Int(std::uint32_t value) {
+  value = htonl(value);
+  return {reinterpret_cast<const char*>(&value), sizeof value};
+}
+
+std::uint32_t IntAt(std::string_view bytes, std::size_t offset) {
+  std::uint32_t value = 0;
+  std::memcpy(&value, bytes.data() + offset, sizeof value);
+  return ntohl(value);
+}
+
+std::string Sized(const std::string& bytes) {
+  return Int(bytes.size()) + bytes;
+}
+
+std::string Value() {
+  std::string bytes(100, '\0');
+  for (char& byte : bytes) byte = static_cast<char>(std::rand());
+  return Sized(bytes);
+}
+
+std::string Create(const std::string& path, int flags) {
+  return Int(kCreate) + Sized(path) + Value() + Int(1) + Int(kAllRights) + Sized("world") + Sized("anyone") +
+         Int(flags);
+}
+
+std::string Request(std::string_view operation, const std::string& path) {
+  if (operation == "setData") return Int(kSetData) + Sized(path) + Value() + Int(kAnyVersion);
+  if (operation == "getData") return Int(kGetData) + Sized(path) + '\0';
+  Must(operation == "create", "no such operation");
+  return Create(path + "/n", kSequence);
+}
+
+// The socket blocks: it is read when epoll says so, and what is in flight fits its buffer.
+struct Client {
+  int socket = ::socket(AF_INET, SOCK_STREAM, 0);
+  std::string request;
+  std::string input;
+  std::string output;
+  std::uint32_t sent = 0;
+  std::uint32_t answered = 0;
+
+  void Connect(const std::string& host) {
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = inet_addr(host.substr(0, host.find(':')).c_str());
+    address.sin_port = htons(std::stoi(host.substr(host.find(':') + 1)));
+    Must(connect(socket, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0, "cannot connect");
+    const int on = 1;
+    const timeval patience{kTimeoutMs / 1000, 0};
+    setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    const std::string none(8, '\0');
+    output = Sized(Int(0) + none + Int(kTimeoutMs) + none + Sized(none + none));
+    Flush();
+    std::array<char, 40> greeting{};
+    Must(recv(socket, greeting.data(), greeting.size(), MSG_WAITALL) == std::ssize(greeting), "no session");
+  }
+
+  void Flush() {
+    Must(send(socket, output.data(), output.size(), MSG_NOSIGNAL) == std::ssize(output), "cannot send");
+    output.clear();
+  }
+
+  void Send(const std::string& body, int times) {
+    for (int i = 0; i < times; ++i) output.append(Int(4 + body.size())).append(Int(++sent)).append(body);
+    Flush();
+  }
+
+  int ReadReplies() {
+    static std::array<char, 1 << 16> buffer;
+    const ssize_t length = read(socket, buffer.data(), buffer.size());
+    Must(length > 0, "a connection is lost");
+    std::string_view rest = input.append(buffer.data(), length);
+    int replies = 0;
+    for (; rest.size() >= 20 && rest.size() - 4 >= IntAt(rest, 0); rest.remove_prefix(4 + IntAt(rest, 0)), ++replies) {
+      Must(IntAt(rest, 4) == ++answered, "a reply is out of turn");
+      Must(IntAt(rest, 16) == 0, "a request failed");
+    }
+    input.erase(0, input.size() - rest.size());
+    return replies;
+  }
+
+  void Call(const std::string& body) {
+    while (answered < sent) ReadReplies();
+    Send(body, 1);
+    while (answered < sent) ReadReplies();
+  }
+};
+
+long Run(int epoll, double seconds) {
+  const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(seconds);
+  std::array<epoll_event, 256> events{};
+  long total = 0;
+  while (std::chrono::steady_clock::now() < end) {
+    const int ready = epoll_wait(epoll, events.data(), events.size(), 1);
+    for (int i = 0; i < ready; ++i) {
+      Client& client = *static_cast<Client*>(events[i].data.ptr);
+      const int replies = client.ReadReplies();
+      client.Send(client.request, replies);
+      total += replies;
+    }
+  }
+  return total;
+}
+
+}  // namespace
+
+int main(int count, char** arguments) {
+  if (count < 7) return 2;
+  std::vector<Client> clients(std::stoi(arguments[2]));
+  const int epoll = epoll_create1(0);
+  for (std::size_t i = 0; i < clients.size(); ++i) {
+    Client& client = clients[i];
+    const std::string path = "/" + std::to_string(getpid()) + "-" + std::to_string(i);
+    client.request = Request(arguments[1], path);
+    client.Connect(arguments[6 + i % (count - 6)]);
+    client.Call(Create(path, kPersistent));
+    epoll_event event{EPOLLIN, {&client}};
+    Must(epoll_ctl(epoll, EPOLL_CTL_ADD, client.socket, &event) == 0, "no epoll");
+  }
+  for (Client& client : clients) client.Send(client.request, std::stoi(arguments[3]));
+  Run(epoll, std::stod(arguments[4]));
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);
+  std::puts("");
+  std::printf("%ld\n", Run(epoll, std::stod(arguments[5])));
+  for (Client& client : clients) client.Call(Int(kCloseSession));
+}
