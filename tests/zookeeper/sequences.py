@@ -4,6 +4,7 @@ Each seed leaves some families of operations out, so that the others meet often.
 over from one sequence to the next. Never made, because ZooKeeper's answer depends on its threads or does not come:
 
 - addAuth in a pipeline: it overtakes
+- checkWatches beside other sessions: their watches count too, if they are on the same member
 - a pipeline under a quota: writes under way are not counted
 - a `check` outside a multi that succeeds: it is not answered
 - createTTL with a negative time and flags that are not a TTL's: the server ends and cannot read its log again
@@ -119,7 +120,7 @@ class Generator:
             return zk.add_watch(self.path_or_root(), self.pick(-1, 2) if self.chance("numbers", 0.1) else self.pick(0, 1))
         if self.chance("removal", 0.12):
             kind = self.pick(0, 6) if self.chance("numbers", 0.1) else self.pick(1, 2, 3)
-            return self.pick(zk.check_watches, zk.remove_watches)(self.path_or_root(), kind)
+            return (zk.check_watches if self.chance("alone", 0.6) else zk.remove_watches)(self.path_or_root(), kind)
         if self.chance("others", 0.15):
             return self.pick(zk.get_ephemerals(self.pick(self.path_or_root(), self.path(), "", " /t/a ", None)), zk.who_am_i(), zk.ping(),
                              zk.get_all_children_number(self.path_or_root()), zk.sync(self.path()), zk.check(self.path(), 9999),
@@ -145,7 +146,7 @@ class Generator:
         away = set()
         yield Step(0, [zk.create(BASE)])
         for _ in range(count):
-            session = self.random.randrange(SESSIONS)
+            session = 0 if "alone" in self.families else self.random.randrange(SESSIONS)
             if session in away:
                 if self.pick(True, False):
                     away.remove(session)
@@ -167,7 +168,7 @@ class Generator:
 
 # The share of the seeds that have each. The last five are odd values.
 FAMILIES = {"watches": 0.8, "persistent": 0.5, "removal": 0.4, "multi": 0.6, "acls": 0.4, "modes": 0.5, "others": 0.5, "reconnects": 0.5, "ends": 0.6,
-            "quotas": 0.2, "pipelines": 0.7, "paths": 0.3, "nulls": 0.3, "numbers": 0.3, "flags": 0.3, "ids": 0.3}
+            "alone": 0.2, "quotas": 0.2, "pipelines": 0.7, "paths": 0.3, "nulls": 0.3, "numbers": 0.3, "flags": 0.3, "ids": 0.3}
 
 
 def sequence(seed, without=()):

@@ -407,7 +407,7 @@ def watches_that_fired_or_lost_their_connection_are_forgotten(thousands=3):
             client.all_ok([zk.set_watches(client.zxid, paths), zk.multi([*map(zk.set_data, paths)])])
             same(len(client.events_so_far()), 1000)
         wait_count(0)
-        client.ok(zk.set_watches2(client.zxid, paths, [], paths, [], ["/"]))
+        client.ok(zk.set_watches(client.zxid, paths, ["/none"], paths))
         wait_count(2001)
         client.drop()
         wait_count(0)
