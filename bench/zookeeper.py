@@ -114,8 +114,8 @@ def filled_mib(ensemble: Ensemble, znodes: int) -> float:
 
     with zk.Connection(ensemble.clients[0], patience=STALL_SECONDS) as client:
         client.all_ok(zk.create(f"/{n}") for n in range(znodes // 1000))
-        for first in range(0, znodes, 100):
-            client.ok(zk.multi([zk.create(path(n), os.urandom(100)) for n in range(first, first + 100)]))
+        for first in range(0, znodes, 500):  # not in multis: ZooKeeper keeps its last 500 transactions in the heap
+            client.all_ok(zk.create(path(n), os.urandom(100)) for n in range(first, first + 500))
     for address in ensemble.clients:
         with zk.Connection(address, patience=STALL_SECONDS) as client:
             client.all_ok([zk.sync(), *(zk.get_data(path(n)) for n in range(0, znodes, 100))])

@@ -70,7 +70,7 @@ def counts_on(servers, command):
 
 @on_one_and_three
 def the_c_client(servers):
-    subprocess.run(["gcc", "-o", servers.directory / "counter", HERE / "counter.c", "-lzookeeper_mt"], check=True)
+    subprocess.run(["gcc", "-o", servers.directory / "counter", HERE / "counter.c", "-l:libzookeeper_mt.so.2"], check=True)
     counts_on(servers, [servers.directory / "counter"])
 
 

@@ -53,7 +53,7 @@ def xml(**elements):
 @contextlib.contextmanager
 def clickhouse(servers, name):
     """Gives a function from a query to its result; it raises ValueError when ClickHouse refuses."""
-    home, (http, between) = servers.directory / name, free_ports(2)
+    home, (http, native, between) = servers.directory / name, free_ports(3)
     home.mkdir()
     nodes = "".join(xml(node=xml(host="127.0.0.1", port=member.address.split(":")[1])) for member in servers.members)
     user = xml(password="", networks=xml(ip="127.0.0.1"), profile="default", quota="default")
@@ -61,7 +61,7 @@ def clickhouse(servers, name):
         logger=xml(level="warning", console=1), listen_host="127.0.0.1", http_port=http, interserver_http_host="127.0.0.1", timezone="UTC",
         interserver_http_port=between, path=f"{home}/", mark_cache_size=1 << 26, macros=xml(replica=name), users=xml(default=user),
         zookeeper=nodes + xml(session_timeout_ms=10_000), merge_tree=xml(zookeeper_session_expiration_check_period=1),
-        profiles=xml(default=xml(background_pool_size=4)), quotas=xml(default=""))))
+        profiles=xml(default=xml(background_pool_size=4)), quotas=xml(default=""), tcp_port=native)))
 
     def ask(query):
         try:
