@@ -279,7 +279,7 @@ class Decoder {
 
 std::size_t SizeHint(const CommandBody& body) {
   const auto* put = std::get_if<PutRequest>(&body);
-  return 64 + (put == nullptr ? 64 : put->key.size() + put->value.size());
+  return 64 + (put == nullptr ? 256 : put->key.size() + put->value.size());
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/crc32c.h"
 #include "store/state_hash.h"
 
 namespace quorate::store {
@@ -126,6 +127,7 @@ Status WriteBuffer::Load() {
 SealedBatch& WriteBuffer::open() {
   if (!open_) {
     open_ = true;
+    last_small_.fill(nullptr);
     batches_.push_back(std::make_shared<SealedBatch>());
     batches_.back()->sequence = ++sequence_;
   }
@@ -138,11 +140,22 @@ void WriteBuffer::Count(std::uint64_t bytes) {
   backlog_bytes_ += bytes;
 }
 
+// Most are the same few again and again: the time, the revision, a session's turn. They take their former place, and
+// count all the same, since the log is released only by batches that get full.
+void WriteBuffer::AddSmall(TableWrite row) {
+  SealedBatch& batch = open();
+  Count(row.key.size() + (row.value ? row.value->size() : 0) + kSmallOverheadBytes);
+  TableWrite*& last = last_small_.at(Crc32c(row.key) % last_small_.size());
+  if (last != nullptr && last->table == row.table && last->key == row.key) {
+    last->value = std::move(row.value);
+  } else {
+    last = &batch.small.emplace_back(std::move(row));
+  }
+}
+
 void WriteBuffer::Insert(Table table, std::string key, Bytes value) {
   local_.hash += RecordHash(table, key, value.view());
-  SealedBatch& batch = open();
-  Count(key.size() + value.size() + kSmallOverheadBytes);
-  batch.small.push_back({table, std::move(key), std::move(value)});
+  AddSmall({table, std::move(key), std::move(value)});
 }
 
 void WriteBuffer::Replace(Table table, std::string key, std::string_view old_value, Bytes value) {
@@ -152,9 +165,7 @@ void WriteBuffer::Replace(Table table, std::string key, std::string_view old_val
 
 void WriteBuffer::Erase(Table table, std::string key, std::string_view old_value) {
   local_.hash -= RecordHash(table, key, old_value);
-  SealedBatch& batch = open();
-  Count(key.size() + kSmallOverheadBytes);
-  batch.small.push_back({table, std::move(key), std::nullopt});
+  AddSmall({table, std::move(key), std::nullopt});
 }
 
 void WriteBuffer::AddRecord(RecordKey key, Bytes record) {
