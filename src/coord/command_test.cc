@@ -66,6 +66,20 @@ TxnRequest FullTxn() {
   return txn;
 }
 
+std::vector<std::pair<CommandBody, std::string>> GoldenZnodeBodies() {
+  const Acl acl{{3, {"s", "i"}}};
+  const ZnodeOp op{ZnodeOp::Type::kSetAcl, "/", "d", true, -1, acl, Lifetime::kTtl, false, 9, ZnodeCode::kBadArguments};
+  const OpenZnodeSession open{SessionId(5), 6, "p"};
+  const ImportedZnode node{"/", "d", false, acl, Lifetime::kContainer, 7, {1, 2, 3, 4, 5, 6, 7, 8, 0, 0, 9}};
+  return {{WriteZnodes{{op}, {{{"s", "i"}}, false}, true}, "500104012f01640101010301730169030009f801017301690001"},
+          {open, "5105060170"},
+          {AttachZnodeSession{SessionId(5), 6}, "520506"},
+          {ReapZnodes{{"/"}}, "5301012f"},
+          {SetZnodeConfig{"s", 2}, "54017304"},
+          {ImportZnodes{true, {"/"}, {node}, {open}, 3},
+           "550101012f01012f0164000103017301690207020406080a0c0e1012010506017006"}};
+}
+
 // A change here is a change of the format on disk: it needs a new version, and decoding of this one must stay.
 TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   const std::string plain =
@@ -118,6 +132,7 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   EXPECT_EQ(encode(RemoveGuard{"l", "p", "w", "y"}), plain + "2d016c017001770179");
   EXPECT_EQ(encode(EndWaits{}), plain + "2e");
   EXPECT_EQ(encode(EndDeadlock{{3, 4}}), plain + "2f020304");
+  for (const auto& [body, hex] : GoldenZnodeBodies()) EXPECT_EQ(encode(body), plain + hex);
   EXPECT_EQ(encode(FullTxn()),
             plain +
                 "03"  // transaction

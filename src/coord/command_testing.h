@@ -168,6 +168,40 @@ inline CommandBody LockBody() {
                          false,        *rc::gen::element<std::uint64_t>(0, 1'000)};
   }
 }
+inline std::string ZnodePath() {
+  return *rc::gen::element<std::string>("/", "/a", "/a/b", "/a/b/c", "/a-b", "/a/", "//a", "", "/zookeeper");
+}
+inline ZnodeOp OpOnZnode() {
+  const int type = *rc::gen::inRange(-6, 10);  // mostly creations
+  return {.type = static_cast<ZnodeOp::Type>(type < 0 ? 1 : type),
+          .path = ZnodePath(),
+          .data = Key(),
+          .version = *rc::gen::element(-1, -1, 0, 1),
+          .acl = *rc::gen::element(Acl(), Acl{{AclEntry::kAll, {"digest", Name()}}}),
+          .lifetime = static_cast<Lifetime>(*rc::gen::inRange(0, 5)),
+          .sequential = *rc::gen::element(false, false, true),
+          .limit = 3};
+}
+inline CommandBody ZnodeBody() {
+  switch (*rc::gen::inRange(0, 8)) {
+    case 0:
+      return OpenZnodeSession{SessionNumber(), 3'000, "password"};
+    case 1:
+      return AttachZnodeSession{SessionNumber(), 2'000};
+    case 2:
+      return ReapZnodes{{ZnodePath(), ZnodePath()}};
+    case 3:
+      return SetZnodeConfig{Key()};
+    case 4: {
+      const ZnodeOp like = OpOnZnode();
+      const ImportedZnode node{like.path, like.data, false, like.acl, like.lifetime, 1, {.cversion = 2}};
+      return ImportZnodes{
+          *rc::gen::arbitrary<bool>(), {ZnodePath()}, {node}, {}, *rc::gen::element<Revision>(0, 30, 30)};
+    }
+    default:
+      return WriteZnodes{{OpOnZnode()}, {{{"digest", Name()}}}};
+  }
+}
 inline Envelope Sender() {
   Envelope envelope;
   if (*rc::gen::inRange(0, 2) == 0) {
@@ -180,7 +214,11 @@ inline Envelope Sender() {
   return envelope;
 }
 inline CommandBody Body() {
-  switch (*rc::gen::inRange(0, 25)) {
+  switch (*rc::gen::inRange(0, 28)) {
+    case 25:
+    case 26:
+    case 27:
+      return ZnodeBody();
     case 21:
     case 22:
     case 23:
@@ -257,6 +295,7 @@ class OutcomePrinter {
   void operator()(const AlarmResponse& response) { out_ << "alarms " << response.alarms.size(); }
   void operator()(const TicketState& state) { out_ << "ticket " << state.ticket.id << " " << state.ticket.token; }
   void operator()(const LocksChanged& changed) { out_ << "changed " << changed.count; }
+  void operator()(const ZnodesWritten& written) { out_ << "znodes " << static_cast<int>(written.code); }
   template <class Other>
   void operator()(const Other&) {
     out_ << "done";

@@ -14,12 +14,13 @@ import urllib.error
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "process"))
+import znodes  # noqa: E402
 from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
 from everything import (PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,  # noqa: E402
                         feature_level, holdings, rows, text)
 
-# With users, a token, an alarm, leases and removed members: of the released build, the first with commands of version 3, the first with locks.
-WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos", "level-6-zab")
+# With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3, locks, znodes.
+WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos", "level-6-zab", "level-7-raft")
 
 
 def check(cluster, expected):
@@ -81,6 +82,7 @@ def expect_rows(found, expected, token):
     """What this build makes of the older one's log is what that one made of it, byte by byte. But time goes on, and who saves a snapshot with a
     password makes a token."""
     def lasting(state):
+        state = znodes.without_deadlines(state)
         theirs = (TABLE_TOKEN, struct.pack(">Q", int(token.split(".")[1])))
         return {row: value for row, value in state.items() if row == theirs or row[0] not in (TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN)}
 
@@ -139,6 +141,25 @@ def a_snapshot_of_an_earlier_build_is_restored(name):
         expect_equal(holdings(member, token), expected, but=("header", "hash", "members", "alarms"))  # a restore begins another cluster
 
 
+def znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot():
+    expected = json.loads((HERE / "level-7-raft.json").read_text())["zookeeper"]
+    with Cluster(1, start=False) as cluster:
+        member, port = cluster.members[0], znodes.open_port(cluster)
+        ours, etcds = cluster.directory / "golden.snap", cluster.directory / "etcd.db"
+        ours.write_bytes(golden_snapshot("level-7-raft"))
+        subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "level-7-raft.tar.xz")], check=True)
+        member.start()
+        assert znodes.holdings(port, expected["session"]) == expected["tree"]
+        cluster.etcdctl("--user", f"root:{PASSWORD}", "snapshot", "save", str(etcds))
+        for snapshot in (ours, etcds):
+            member.kill(signal.SIGKILL)
+            shutil.rmtree(member.data_dir)
+            subprocess.run([QUORATE, "snapshot", "restore", str(snapshot), "--name", "n1", "--data-dir", str(member.data_dir)], check=True,
+                           capture_output=True)
+            member.start()
+            assert znodes.holdings(port, expected["session"]) == expected["tree"], snapshot
+
+
 def a_snapshot_file_is_restored():
     expected = json.loads((HERE / "keyspace-1.json").read_text())
     with Cluster(1, start=False) as cluster:
@@ -182,5 +203,6 @@ def records_of_several_models_are_restored_and_given_on():
 if __name__ == "__main__":
     run([a_log_written_before_there_was_a_keyspace_on_disk_is_opened, a_directory_with_a_released_log_and_a_keyspace_is_opened,
          a_snapshot_file_is_restored, records_of_several_models_are_restored_and_given_on,
+         znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE)])

@@ -150,6 +150,14 @@ bool SmallBuckets::AddRow(const replica::SnapshotRow& row) {
     case Table::kLock:
       buckets_[std::string(kLockBucket)][row.key] = value;
       return true;
+    case Table::kZnode: {
+      Writer both;
+      both.PutBytes(row.key);
+      both.PutRaw(value);
+      Bucket& znodes = buckets_[std::string(kZnodeBucket)];
+      znodes.emplace(Ordered(znodes.size()), std::move(both).Take());
+      return true;
+    }
     case Table::kTime:
       return AddTime(row.key, value);
     case Table::kUser:

@@ -34,6 +34,7 @@ inline constexpr std::string_view kAuthBucket = "auth";
 inline constexpr std::string_view kUserBucket = "authUsers";
 inline constexpr std::string_view kRoleBucket = "authRoles";
 inline constexpr std::string_view kLockBucket = "quorateLocks";
+inline constexpr std::string_view kZnodeBucket = "quorateZnodes";  // by number: paths may be longer than keys there
 
 inline constexpr std::string_view kConsistentIndex = "consistent_index";
 inline constexpr std::string_view kScheduledCompaction = "scheduledCompactRev";

@@ -9,6 +9,7 @@
 #include "coord/cluster/types.h"
 #include "coord/lock/rows.h"
 #include "coord/session/record.h"
+#include "coord/znode/rows.h"
 #include "etcd/kv.pb.h"
 #include "etcd/stored_auth.pb.h"
 #include "etcd/stored_lease.pb.h"
@@ -62,6 +63,7 @@ Result<std::shared_ptr<EtcdState>> EtcdState::Open(const std::string& path) {
   RETURN_IF_ERROR(state->ReadAuth());
   RETURN_IF_ERROR(state->ReadKeys());
   RETURN_IF_ERROR(state->ReadLocks());
+  RETURN_IF_ERROR(state->ReadZnodes());
   for (const auto& [place, value] : state->small_) {
     state->header_.state_hash += store::RecordHash(static_cast<Table>(place.first), place.second, value);
   }
@@ -168,8 +170,7 @@ Status EtcdState::ReadKeys() {
 // Of a file that Quorate wrote. An etcd may have run on it since, so nothing is taken that belongs to a lease.
 Status EtcdState::ReadLocks() {
   return file_->Walk(kLockBucket, [this](std::string_view key, std::string_view value) {
-    header_.feature_level = coord::kLocksLevel;
-    Put(Number(Table::kMeta), std::string(coord::FeatureLevel::kKey), coord::FeatureLevel::Encode(coord::kLocksLevel));
+    NeedLevel(coord::kLocksLevel);
     const auto is = [key](coord::LockRow kind) { return key.starts_with(static_cast<char>(kind)); };
     if (key == store::kTakenRevisionKey) {
       header_.revision = std::max(header_.revision, static_cast<Revision>(Reader(value).GetOrdered64()));
@@ -179,6 +180,30 @@ Status EtcdState::ReadLocks() {
     }
     return Status::Ok();
   });
+}
+
+// The file has their sessions as leases, or no longer. They become sessions again, so that their ephemerals end.
+Status EtcdState::ReadZnodes() {
+  constexpr std::uint64_t kSeconds = 40;  // ZooKeeper's longest time-out, unless it is told otherwise
+  const coord::SessionRecord session{coord::SessionRecord::Kind::kNative, kSeconds * kMsPerSecond,
+                                     kSeconds * kNsPerSecond};
+  return file_->Walk(kZnodeBucket, [&](std::string_view, std::string_view both) {
+    Reader in(both);
+    const std::string key(in.GetBytes());
+    if (key.empty()) return Status::DataLoss("a znode in etcd's file is damaged");
+    NeedLevel(coord::kZnodesLevel);
+    Put(Number(Table::kZnode), key, std::string(in.rest()));
+    if (key.starts_with(static_cast<char>(coord::ZnodeRow::kSession))) {
+      Put(Number(Table::kSession), key.substr(1), coord::EncodeSession(session));
+    }
+    return Status::Ok();
+  });
+}
+
+void EtcdState::NeedLevel(std::uint32_t level) {
+  if (header_.feature_level >= level) return;
+  header_.feature_level = level;
+  Put(Number(Table::kMeta), std::string(coord::FeatureLevel::kKey), coord::FeatureLevel::Encode(level));
 }
 
 Status EtcdState::WalkRecords(const std::function<Status(std::string key, Bytes record)>& visit) {

@@ -40,6 +40,8 @@ class EtcdState {
   Status ReadAuth();
   Status ReadKeys();
   Status ReadLocks();
+  Status ReadZnodes();
+  void NeedLevel(std::uint32_t level);
   Status WalkRecords(const std::function<Status(std::string key, Bytes record)>& visit);
   Status WalkTable(std::uint8_t table, const Visit& visit);
 
