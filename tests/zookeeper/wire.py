@@ -161,7 +161,7 @@ add_watch = operation("add_watch", 106, "si", "i", WATCH_PERSISTENT)
 who_am_i = operation("who_am_i", 107, "", "W")
 close_session = operation("close_session", -11, "", "")
 
-IN_MULTI = {-1: "i", 1: "s", 2: "", 4: "bT", 5: "T", 8: "S", 13: "", 15: "sT", 500: "S", 501: "", 502: "s", 503: ""}
+IN_MULTI = {-1: "i", 1: "s", 2: "", 4: "bT", 5: "T", 8: "S", 13: "", 15: "sT", 500: "ST", 3: "T", 501: "", 502: "s", 503: ""}
 FIXED_XIDS = {11: -2, 100: -4, 101: -8, 105: -8}
 
 

@@ -1,5 +1,6 @@
 #include "frontend/zookeeper/connection.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "coord/errors.h"
@@ -12,6 +13,7 @@ namespace quorate::frontend::zookeeper {
 namespace {
 
 constexpr std::size_t kOutputFullBytes = 256 << 10;  // no request is taken while so much waits for the client
+constexpr std::size_t kUnreadEventBytesMax = 64 << 20;
 constexpr std::size_t kBufferKeptBytes = 512;
 constexpr std::size_t kQueuedMax = 1'024;
 constexpr std::size_t kQueuedReadsMax = 64;            // they are answered however full the output is
@@ -198,6 +200,8 @@ void Connection::OnEvent(const coord::ZnodeEvent& event) {
   out.Int(kEventXid).Long(-1).Int(Code::kOk);
   out.Int(static_cast<std::int32_t>(event.type)).Int(kSyncConnected).Buffer(event.path);
   EndFrame(frame);
+  unread_event_bytes_ = std::min(output().size(), unread_event_bytes_ + output_.size() - frame);
+  if (unread_event_bytes_ > kUnreadEventBytesMax) Close("it does not read its events");
 }
 
 std::size_t Connection::BeginReply(const Request& request) {
@@ -205,7 +209,7 @@ std::size_t Connection::BeginReply(const Request& request) {
   const std::size_t frame = out.Later();
   // These come before a client has set its watches again, by the last zxid that it has seen.
   const bool early = request.op == Op::kAuth || request.op == Op::kSasl;
-  traffic_.zxid = service_.around_.feed.revision();
+  traffic_.zxid = request.op == Op::kError ? -1 : service_.around_.feed.revision();
   out.Int(request.op == Op::kPing ? kPingXid : request.xid).Long(early ? 0 : traffic_.zxid).Int(Code::kOk);
   return frame;
 }

@@ -144,7 +144,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::list<Queued> queue_;  // the first is a write
   std::size_t queued_reads_ = 0;
   std::string input_, output_;
-  std::size_t sent_ = 0;  // of output_
+  std::size_t sent_ = 0;                // of output_
+  std::size_t unread_event_bytes_ = 0;  // at most
   std::uint64_t buffered_bytes_ = 0;
   ConnectionTraffic traffic_;
 };

@@ -145,7 +145,7 @@ void Connection::TakeAlone(const Request& request, std::string_view body) {
       state_ = State::kWaiting;
       return Propose({request}, coord::CloseSessionRequest{session_});
     default:
-      return ReplyAndClose(request, Code::kUnimplemented);
+      return ReplyAndClose({request.xid, Op::kError, request.came_ns}, Code::kUnimplemented);
   }
 }
 

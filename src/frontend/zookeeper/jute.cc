@@ -36,7 +36,7 @@ coord::Acl JuteReader::Acl() {
     coord::AclEntry& entry = acl.emplace_back();
     entry.permissions = static_cast<std::uint32_t>(Int());
     entry.who.scheme = Buffer().value_or("");
-    entry.who.id = Buffer().value_or("");
+    entry.who.id = entry.who.scheme == "world" ? Text() : Buffer().value_or("");
   }
   return acl;
 }

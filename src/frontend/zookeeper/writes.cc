@@ -44,7 +44,8 @@ class WriteParser {
  private:
   // As what it is answered in a multi.
   Op ParseOne(Op op, ZnodeOp* out) {
-    out->path = in_.Text();
+    const bool null_is_invalid = op == Op::kSetData || op == Op::kSetAcl || op == Op::kCheck;  // and not unreadable
+    out->path = null_is_invalid ? in_.Buffer().value_or("") : in_.Text();
     switch (op) {
       case Op::kCreate:
       case Op::kCreate2:

@@ -1,0 +1,165 @@
+#include <gtest/gtest.h>
+#include <rapidcheck.h>
+
+#include <limits>
+#include <string>
+#include <vector>
+
+#include "coord/command_testing.h"
+#include "coord/errors.h"
+#include "coord/machine_test_util.h"
+#include "coord/znode/paths.h"
+#include "coord/znode/tree.h"
+
+namespace quorate::coord {
+namespace {
+
+using OpType = ZnodeOp::Type;
+constexpr SessionId kOwner(77);
+
+ZnodeOp Creation(std::string path, Lifetime lifetime = Lifetime::kPersistent) {
+  return {.type = OpType::kCreate, .path = std::move(path), .lifetime = lifetime, .limit = 5'000};
+}
+
+struct Znodes : MachineHarness {
+  explicit Znodes(bool open = true) {
+    Apply(RaiseFeatureLevel{kFeatureLevelMax, {}});
+    if (open) Apply(OpenZnodeSession{kOwner, 10'000, "password"});
+  }
+  const ZnodeTree& tree() { return machine().znodes().tree(); }
+  ZnodeCode Write(std::vector<ZnodeOp> ops) {
+    const std::uint64_t last = machine().LastSequence(kOwner).value_or(0);
+    return std::get<ZnodesWritten>(ApplyIn(kOwner, last + 1, WriteZnodes{std::move(ops), {{}, true}}).body).code;
+  }
+  std::string Paths() {
+    std::string all;
+    for (const std::string& path : tree().Subtree("/")) all = IsBuiltIn(path) ? all : path + " " + all;
+    return all;
+  }
+  // All that memory has.
+  std::string Dump() {
+    Writer out;
+    for (const std::string& path : tree().Subtree("/")) {
+      const Znode node = tree().Find(path).value_or(Znode());
+      out.PutRaw(path + EncodeZnode(node) + EncodeFieldsRow(tree().StatOf(path, node)) +
+                 EncodeFieldsRow(*tree().AclOf(node)));
+    }
+    for (const auto count : {tree().size(), tree().bytes(), tree().ephemerals().size(), tree().mortals().size()})
+      out.Put64(count);
+    return out.str();
+  }
+  void Lead() {
+    consensus::Leadership leadership;
+    leadership.role = consensus::Role::kLeader;
+    machine().OnLeadership(leadership, time_ns);
+  }
+  void DoChoresAt(std::uint64_t seconds) {
+    time_ns = seconds * kSecond;
+    for (Command& command : machine().Due(time_ns)) Apply(std::move(command.body));
+  }
+};
+
+TEST(ZnodesTest, AMultiThatFailsLeavesNothingAndMemoryIsAViewOfTheRows) {
+  int failed_late = 0;
+  EXPECT_TRUE(rc::check([&failed_late] {
+    Znodes znodes;
+    const std::uint64_t bytes = znodes.tree().bytes();
+    const auto draw = [] { return *rc::gen::resize(rc::kNominalSize, rc::gen::exec(any::OpOnZnode)); };
+    for (int step = 0; step < 25; ++step) {
+      const ZnodeOp first = draw();
+      const std::string before = znodes.Dump();
+      const Revision revision = znodes->revision();
+      RC_ASSERT(znodes.Write({first, draw(), draw(), {.path = "/none"}}) != ZnodeCode::kOk);
+      RC_ASSERT(znodes.Dump() == before);
+      RC_ASSERT(znodes->revision() == revision);
+      if (first.path != "/" && first.path != kSystemZnode && znodes.Write({first}) == ZnodeCode::kOk) ++failed_late;
+    }
+    RC_ASSERT(znodes->StateHash() == znodes.WalkedHash());
+    const std::string before = znodes.Dump();
+    znodes.Reopen();
+    RC_ASSERT(znodes.Dump() == before);
+    for (const std::string& path : znodes.tree().Subtree("/")) znodes.Write({{.type = OpType::kDelete, .path = path}});
+    RC_ASSERT(znodes.tree().bytes() == bytes);
+  }));
+  EXPECT_GT(failed_late, 100);
+}
+
+TEST(ZnodesTest, WhatTravelsFromTheFormerConnectionIsRefused) {
+  Znodes znodes;
+  znodes.Apply(AttachZnodeSession{kOwner, 10'000});
+  znodes.Reopen();
+  EXPECT_EQ(ReasonOf(znodes.ApplyIn(kOwner, 1, WriteZnodes{{Creation("/old")}}).status), Reason::kSessionTurnTaken);
+  znodes.Write({Creation("/new")});
+  EXPECT_EQ(znodes.Paths(), "/new ");
+}
+
+TEST(ZnodesTest, ANewLeaderGivesEachSessionAWholeTimeOut) {
+  Znodes znodes;
+  znodes.time_ns = 9 * kSecond;
+  znodes.Write({Creation("/e", Lifetime::kEphemeral)});
+  znodes.Lead();
+  znodes.DoChoresAt(11);
+  znodes.DoChoresAt(20);
+  EXPECT_EQ(znodes.Paths(), "/e ");
+  znodes.DoChoresAt(21);
+  EXPECT_EQ(znodes.Paths(), "");
+  EXPECT_TRUE(znodes.tree().sessions().empty());
+}
+
+TEST(ZnodesTest, OnlyWhatIsOverIsReapedAlsoWhenNoSessionIsLeft) {
+  Znodes znodes;
+  znodes.Lead();
+  znodes.Write({Creation("/unused", Lifetime::kContainer), Creation("/used", Lifetime::kContainer),
+                Creation("/used/e", Lifetime::kEphemeral), Creation("/old", Lifetime::kTtl),
+                Creation("/written", Lifetime::kTtl)});
+  znodes.Apply(ReapZnodes{{"/unused", "/used", "/used/e", "/old", "/"}});
+  EXPECT_EQ(znodes.Paths(), "/old /unused /used /written /used/e ");
+  znodes.time_ns = 58 * kSecond;
+  znodes.Write({{.type = OpType::kSetData, .path = "/written"}});
+  znodes.Apply(CloseSessionRequest{kOwner});
+  znodes.DoChoresAt(61);
+  EXPECT_EQ(znodes.Paths(), "/unused /written ");
+}
+
+TEST(ZnodesTest, AGuardOfASubtreeWantsItsTokenAndSaysNothingAboutKeys) {
+  Znodes znodes;
+  znodes.Apply(AddGuard{"l", GuardedKeyOf("/a")});
+  EXPECT_TRUE(znodes.Delete(std::string(1, '\0'), std::string(1, '\0')).status.ok());
+  znodes.Apply(AddGuard{"keys", ""});
+  AcquireLock acquire;
+  acquire.lock = "l";
+  acquire.ttl_ms = 5'000;
+  const Revision token = std::get<TicketState>(znodes.Apply(acquire).body).ticket.token;
+  const ZnodeOp fence{.path = "/chroot/quorate-fence-" + std::to_string(token)};
+  EXPECT_EQ(znodes.Write({Creation("/ab")}), ZnodeCode::kOk);
+  EXPECT_EQ(znodes.Write({fence, Creation("/a"), Creation("/a/b")}), ZnodeCode::kOk);
+  EXPECT_EQ(znodes.Write({Creation("/a/c")}), ZnodeCode::kNoAuth);
+  for (const OpType type : {OpType::kDelete, OpType::kDeleteTree, OpType::kSetData, OpType::kSetAcl}) {
+    EXPECT_EQ(znodes.Write({{.type = type, .path = "/a/b", .limit = 1}}), ZnodeCode::kNoAuth);
+  }
+  znodes.Apply(BreakLock{"l", 0, "who", "why"});
+  EXPECT_EQ(znodes.Write({fence, Creation("/a/c")}), ZnodeCode::kBadVersion);
+}
+
+TEST(ZnodesTest, AnImportBringsCountersAndSessionsAndLiftsTheRevision) {
+  Znodes znodes(false);
+  const auto node = [](const char* path, std::int64_t owner, std::int32_t created) {
+    const Lifetime lifetime = owner == 0 ? Lifetime::kPersistent : Lifetime::kEphemeral;
+    return ImportedZnode{path, "", false, {}, lifetime, 0, {.cversion = created, .ephemeral_owner = owner}};
+  };
+  const std::int32_t last = std::numeric_limits<std::int32_t>::max();
+  znodes.Apply(ImportZnodes{true, {}, {node("/q", 0, last), node("/kept", 77, 0), node("/orphan", 78, 0)}, {}});
+  znodes.Reopen();
+  EXPECT_FALSE(znodes.Apply(OpenZnodeSession{kOwner, 10'000, ""}).status.ok());
+  EXPECT_FALSE(znodes.Apply(ImportZnodes{false, {"/q"}, {node("/kept/child", 0, 0)}, {}}).status.ok());
+  znodes.Apply(ImportZnodes{false, {}, {}, {{kOwner, 10'000, ""}}, Revision{5} << 32});
+  znodes.Reopen();
+  EXPECT_EQ(znodes->revision(), (Revision{5} << 32) + 1);
+  const ZnodeOp next{.type = OpType::kCreate, .path = "/q/", .sequential = true};
+  znodes.Write({next, next});
+  EXPECT_EQ(znodes.Paths(), "/kept /q /q/-2147483648 /q/2147483647 ");
+  EXPECT_FALSE(znodes.Apply(ImportZnodes{true, {}, {}, {}}).status.ok());
+}
+
+}  // namespace
+}  // namespace quorate::coord

@@ -1,0 +1,67 @@
+// TestPort: a Service on the real state machine, over a group that executes at once; TestClient: one connection to it.
+// For tests and the fuzz target. Thread rule: the test's thread.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "frontend/zookeeper/service.h"
+#include "host/member_testing.h"
+
+namespace quorate::frontend::zookeeper {
+
+struct TestPort : host::TestMember, private env::Random {
+  explicit TestPort(Options options = {})
+      : service(std::move(options), {}, {backend, machine->znodes(), executor, clock, *this}) {}
+  std::uint64_t Next() override { return ++draws << 9; }
+
+  std::uint64_t draws = 0;
+  Service service;
+};
+
+// write(out) gives what is in it.
+template <class Write>
+std::string Frame(Write write) {
+  std::string frame;
+  JuteWriter out(&frame);
+  const std::size_t length = out.Later();
+  write(out);
+  out.FillLength(length);
+  return frame;
+}
+inline std::string HelloFrame() {
+  return Frame([](JuteWriter& out) { out.Int(0).Long(0).Int(6'000).Long(0).Buffer("").Bool(false); });
+}
+inline std::string CreateFrame(std::string_view path, std::string_view data = {}, std::int32_t flags = 0) {
+  return Frame([&](JuteWriter& out) { out.Int(1).Int(Op::kCreate).Buffer(path).Buffer(data).Acl({}).Int(flags); });
+}
+inline std::string DeleteFrame(std::string_view path) {
+  return Frame([&](JuteWriter& out) { out.Int(1).Int(Op::kDelete).Buffer(path).Int(-1); });
+}
+inline std::string ReadFrame(Op op, std::string_view path, bool watch = false) {
+  return Frame([&](JuteWriter& out) { out.Int(1).Int(op).Buffer(path).Bool(watch); });
+}
+
+struct TestClient {
+  explicit TestClient(TestPort& to, std::string_view hello = HelloFrame())
+      : port(to), connection(port.service.Accept("10.0.0.1:4711", [] {})) {
+    Exchange(hello);
+  }
+
+  // All that is answered.
+  std::string Exchange(std::string_view bytes) {
+    std::string answers;
+    for (connection->Receive(bytes);; connection->Proceed()) {
+      port.executor.RunDue();
+      if (connection->output().empty()) return answers;
+      answers += connection->output();
+      connection->Sent(connection->output().size());
+    }
+  }
+
+  TestPort& port;
+  const std::shared_ptr<Connection> connection;
+};
+
+}  // namespace quorate::frontend::zookeeper

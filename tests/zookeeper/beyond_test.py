@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""What ZooKeeper has not: ClickHouse's operations, and etcd's port on the same members."""
+import json
+
+import wire as zk
+from servers import ensemble, ours, run, same
+from wire import Error
+
+filtered_list = zk.operation("filtered_list", 500, "s?r", "ST")
+check_not_exists = zk.operation("check_not_exists", 501, "si", "", -1)
+create_if_not_exists = zk.operation("create_if_not_exists", 502, "sbAi", "s", b"", zk.OPEN, zk.PERSISTENT)
+remove_recursive = zk.operation("remove_recursive", 503, "si", "")
+
+
+@ours
+def clickhouses_operations_are_off_and_not_announced():
+    with ensemble() as servers, servers.connect() as client:
+        same(client.call(zk.get_data("/keeper/feature_flags")).error, Error.NO_NODE)
+        same(client.call(zk.multi([check_not_exists("/a")])).error, Error.MARSHALLING)
+        same(client.call(check_not_exists("/a")).error, Error.UNIMPLEMENTED)
+
+
+@ours
+def clickhouses_operations():
+    with ensemble(1, {"clickhouseOperations": True}) as servers, servers.connect() as client:
+        same(client.ok(zk.get_data("/keeper/feature_flags"))[0], b"\xf8")
+        results = client.ok(zk.multi([check_not_exists("/a"), create_if_not_exists("/a", b"first"), create_if_not_exists("/a", b"second")]))
+        same([result.code for result in results], [501, 502, 502])
+        same(client.ok(zk.get_data("/a"))[0], b"first")
+        same([client.call(check_not_exists("/a", version)).error for version in (-1, 0, 1)], [Error.NODE_EXISTS, Error.NODE_EXISTS, Error.OK])
+        client.all_ok([zk.create("/a/e", b"", zk.OPEN, zk.EPHEMERAL), zk.create("/a/p"), zk.create("/a/p/deep"), zk.exists("/a/p/deep", True)])
+        lists = client.ok(zk.multi_read([zk.exists("/a"), *(filtered_list("/a", False, bytes([kind])) for kind in range(3))]))
+        same([result.value[0] for result in lists[1:]], [["e", "p"], ["p"], ["e"]])
+        same(client.call(remove_recursive("/a", 3)).error, Error.NOT_EMPTY)
+        client.all_ok([remove_recursive("/a", 4), remove_recursive("/a", 4)])
+        same(client.event(), zk.Event(zk.Change.DELETED, "/a/p/deep"))
+        same((client.ok(zk.get_children("/")), client.ok(zk.get_ephemerals())), (["zookeeper"], []))
+
+
+@ours
+def keys_and_znodes_share_revisions_and_nothing_else():
+    with ensemble(3) as servers, servers.connect() as client:
+        created = client.ok(zk.create2("/a", b"znode"))[1]
+        assert json.loads(servers.etcdctl("put", "/a", "key", "-w", "json").stdout)["header"]["revision"] > created.czxid
+        same(servers.etcdctl("del", "", "--from-key").stdout, "1\n")
+        same(servers.etcdctl("lease", "list").stdout, "found 0 leases\n")
+        same(client.current(zk.get_data("/a")).value, (b"znode", created))
+
+
+if __name__ == "__main__":
+    run([clickhouses_operations_are_off_and_not_announced, clickhouses_operations, keys_and_znodes_share_revisions_and_nothing_else])
