@@ -125,8 +125,10 @@ void Client::Core::EndAll() {
   }
   TakeInbox();
   client::GiveBackAll(*this);
-  for (const auto& operation : std::vector(operations_.begin(), operations_.end())) {
-    if (!operation->parting()) operation->End(Refusal());
+  for (const bool last : {false, true}) {
+    for (const auto& operation : std::vector(operations_.begin(), operations_.end())) {
+      if (!operation->parting() && (last || !operation->ends_last())) operation->End(Refusal());
+    }
   }
   ending_ = true;
   StopWhenSilent();

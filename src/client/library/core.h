@@ -48,6 +48,8 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
     void Gone();
     // The last word of something else that ends: the client waits for it.
     virtual bool parting() const { return false; }
+    // Others need it for their last word: when the client ends, it ends after them.
+    virtual bool ends_last() const { return false; }
     bool ended() const { return ended_; }
     std::uint64_t left_ns() const;  // of its time; 0: it has no limit
     Core& core() const { return core_; }

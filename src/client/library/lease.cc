@@ -24,6 +24,7 @@ class Keeper final : public Client::Core::Operation {
 
  private:
   void OnBegin() override { RenewLater(); }
+  bool ends_last() const override { return true; }  // a lease that is lost is not given back
 
   void RenewLater() {
     next_.expires_at(since_ + std::chrono::nanoseconds(ttl_) / 3);

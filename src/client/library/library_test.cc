@@ -90,6 +90,14 @@ std::string DeadAddress() {
   return "127.0.0.1:" + std::to_string(acceptor.local_endpoint().port());
 }
 
+// The reason comes when the time is up, if a try has ended by then. How long one takes is the machine's matter.
+Reply<Written> PutInVain(Client& client) {
+  for (auto timeout = 50ms;; timeout *= 2) {
+    Reply<Written> put = client.Do(Put{"key"}, {.timeout = timeout});
+    if (put.ok() || put.error().code != ErrorCode::kDeadlineExceeded || timeout > kLong) return put;
+  }
+}
+
 TEST(ClientLibrary, ARequestGoesToTheNextMemberWhenOneCannotBeReached) {
   Member member;
   member.Always(client::path::kPut, PutAt(7));
@@ -105,7 +113,7 @@ TEST(ClientLibrary, ARequestGoesToTheNextMemberWhenOneCannotBeReached) {
 TEST(ClientLibrary, WithoutAnyMemberTheReasonIsTold) {
   const std::string nowhere = DeadAddress();
   Client client(nowhere);
-  const Reply<Written> put = client.Do(Put{"key"}, {.timeout = 50ms});
+  const Reply<Written> put = PutInVain(client);
   ASSERT_FALSE(put.ok());
   EXPECT_EQ(put.error().code, ErrorCode::kUnavailable);
   EXPECT_EQ(put.error().text, "connect: " + nowhere + ": Connection refused");
@@ -183,8 +191,6 @@ TEST(ClientLibrary, ARequestEndsAtItsTimeAndWhenItIsStopped) {
   Member hanging;
   net::TestServer server(&hanging);
   Client client(server.address(), {.timeout = kLong});
-  const Reply<Written> late = client.Do(Put{"key"}, {.timeout = 50ms});
-  EXPECT_EQ(late.error().code, ErrorCode::kDeadlineExceeded);
   std::stop_source stop;
   auto put = client.Async(Put{"key"}, {.stop = stop.get_token()});
   ASSERT_TRUE(server.Eventually([&] { return hanging.open == 1; }));
@@ -193,6 +199,7 @@ TEST(ClientLibrary, ARequestEndsAtItsTimeAndWhenItIsStopped) {
   EXPECT_EQ(stopped.error().code, ErrorCode::kCancelled);
   EXPECT_TRUE(stopped.error().may_have_happened);
   EXPECT_TRUE(server.Eventually([&] { return hanging.open == 0; }));  // the server hears of it
+  EXPECT_EQ(client.Do(Put{"key"}, {.timeout = 50ms}).error().code, ErrorCode::kDeadlineExceeded);
 }
 
 TEST(ClientLibrary, WhatIsOpenEndsWithTheClient) {
@@ -216,11 +223,14 @@ TEST(ClientLibrary, ACallbackMayEndTheClientButNotWaitForIt) {
   net::TestServer server(&member);
   auto client = std::make_unique<Client>(server.address());
   std::promise<Error> waited;
+  std::promise<void> started;
   client->Start(Get{"key"}, [&](const Reply<Found>&) {
+    started.get_future().wait();  // nobody may end a client that another thread is still in
     const Error error = client->Get("key").error();
     client = nullptr;
     waited.set_value(error);
   });
+  started.set_value();
   EXPECT_EQ(waited.get_future().get().code, ErrorCode::kFailedPrecondition);
 }
 
@@ -282,7 +292,8 @@ TEST(ClientLibrary, SpeaksTlsAndKnowsWhomItTrusts) {
   options.tls.key_file = folder.File("ann.key");
   EXPECT_EQ(Client("https://" + server.address(), options).Put("key", "value").value().revision, 7);
   env::TestCa("another").WriteTo(folder.File("ca.pem"));
-  const Reply<Written> refused = Client(server.address(), options).Do(Put{"key"}, {.timeout = 200ms});
+  Client distrustful(server.address(), options);
+  const Reply<Written> refused = PutInVain(distrustful);
   EXPECT_NE(refused.error().text.find("certificate"), std::string::npos) << refused.error().text;
 }
 
@@ -372,19 +383,19 @@ TEST(ClientLibrary, ALeaseIsRenewedUntilTheClusterHasLostIt) {
   Member member;
   etcdserverpb::LeaseGrantResponse granted;
   granted.set_id(5);
-  granted.set_ttl(1);
+  granted.set_ttl(6);
   member.Always(client::path::kLeaseGrant, granted);
   int renewals = 0;
   member.On(client::path::kLeaseKeepAlive, [&renewals](std::string_view message, net::ServerCall& call) {
     etcdserverpb::LeaseKeepAliveResponse response;
     response.set_id(Parse<etcdserverpb::LeaseKeepAliveRequest>(message).id());
-    response.set_ttl(++renewals < 3 ? 1 : 0);
+    response.set_ttl(++renewals < 3 ? 6 : 0);
     call.Send(response.SerializeAsString());
     call.Finish(Status::Ok());
   });
   net::TestServer server(&member);
   Client client(server.address(), {.timeout = kLong});
-  Lease lease = client.Do(KeepLease{1s}).value();
+  Lease lease = client.Do(KeepLease{6s}).value();
   EXPECT_EQ(lease.id(), 5);
   std::promise<void> told;
   const std::stop_callback on_lost(lease.lost(), [&told] { told.set_value(); });
@@ -407,12 +418,13 @@ TEST(ClientLibrary, ALeaseIsGivenBackWhenItGoesAway) {
   { const Lease lease = client.Do(KeepLease{60s}).value(); }
   EXPECT_EQ(revoked(), 1);
   // Who stands in line when the client ends leaves it: the others would wait for him.
+  constexpr int kWaiters = 50;  // a client's operations are in no order
   {
     Client waiting(server.address(), {.timeout = kLong});
-    auto held = waiting.Async(Acquire{"lock"});
-    ASSERT_TRUE(server.Eventually([&] { return member.asked.contains(client::path::kTxn); }));
+    for (int i = 0; i < kWaiters; ++i) (void)waiting.Async(Acquire{"lock"});
+    ASSERT_TRUE(server.Eventually([&] { return member.asked[std::string(client::path::kTxn)] == kWaiters; }));
   }
-  EXPECT_EQ(revoked(), 2);
+  EXPECT_EQ(revoked(), 1 + kWaiters);
 }
 
 // Grants every lock, with the call's number as its ticket, and renews none.
