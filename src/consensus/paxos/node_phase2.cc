@@ -117,7 +117,7 @@ void Node::Handle(ReplicaId from, const Ballot& ballot, const Heartbeat& heartbe
   reply.sent = heartbeat.sent;
   reply.echoed = heartbeat.match;
   reply.held = held;
-  reply.match = std::min(held, writes_.DurableUpto());
+  reply.match = writes_.DurablePart(held);
   reply.known = writes_.durable_chosen();
   if (own_.options.lease_reads) {
     acceptor_.GrantLease(own_.options.election_ticks);

@@ -806,6 +806,20 @@ TEST(PaxosSnapshot, WhatWasAcceptedAboveItSurvivesInTheSameBatch) {
   EXPECT_EQ(std::get<Phase1b>(again.Last<Phase1b>(3)->message.body).accepted.size(), 1u);
 }
 
+TEST(PaxosSnapshot, IsNotCalledDurableBeforeItsBatchIs) {
+  Replica one(OptionsOf(3));
+  const auto answer = [&one] {
+    one.Hear(2, At(1, 2), Heartbeat{Slot(7), {}, {}, {}});
+    return std::get<HeartbeatReply>(one.Last<HeartbeatReply>(2)->message.body);
+  };
+  one.Step(
+      SnapshotReceived{ReplicaId(2), {.id = 1, .last = Slot(7), .ballot = {}, .members = {Ids({1, 2, 3}), {}, {}}}});
+  EXPECT_EQ(answer().held, Slot(7));
+  EXPECT_EQ(answer().match, Slot(0));
+  one.Persist();
+  EXPECT_EQ(answer().match, Slot(7));
+}
+
 TEST(PaxosSnapshot, OneThatHoldsNothingNewIsNotInstalled) {
   Replica one(OptionsOf(3));
   one.Hear(2, At(1, 2), Phase2a{Slot(1), {Command(1, At(1, 2), "a")}});

@@ -16,7 +16,7 @@ void WriteQueue::Put(const Entry& entry) {
 
 void WriteQueue::Install(const SnapshotMeta& meta) {
   ops_.emplace_back(InstallSnapshot{meta});
-  installs_ = true;
+  last_install_ = next_seq_;
   unsynced_.erase(unsynced_.begin(), unsynced_.upper_bound(meta.last));
 }
 
@@ -31,11 +31,11 @@ WriteBatch WriteQueue::TakeBatch(const HardState& hard_state) {
   batch.seq = next_seq_;
   batch.sync = NeedsSync();
   batch.ops = std::exchange(ops_, {});
-  if (written_ != hard_state || installs_) {
+  if (written_ != hard_state || last_install_ == batch.seq) {
     batch.hard_state = EncodeHardState(hard_state);
     written_ = hard_state;
   }
-  hard_state_changed_ = chosen_changed_ = installs_ = false;
+  hard_state_changed_ = chosen_changed_ = false;
   if (batch.sync) last_sync_ = batch.seq;
   sent_.push_back({batch.seq, std::exchange(slots_, {}), written_ ? written_->chosen : LogIndex()});
   next_seq_ = next_seq_.Next();
@@ -58,10 +58,14 @@ std::vector<LogIndex> WriteQueue::OnPersisted(PersistSeq upto) {
   return durable;
 }
 
+LogIndex WriteQueue::DurablePart(LogIndex held) const {
+  return std::min({held, DurableUpto(), last_install_ > persisted_ ? durable_chosen_ : held});
+}
+
 std::uint64_t WriteQueue::Hash() const {
   Hasher h;
-  h.Add(ops_.size()).Add(installs_ ? 1 : 0).Add(hard_state_changed_ ? 1 : 0).Add(chosen_changed_ ? 1 : 0);
-  h.Add(durable_chosen_);
+  h.Add(ops_.size()).Add(hard_state_changed_ ? 1 : 0).Add(chosen_changed_ ? 1 : 0);
+  h.Add(durable_chosen_).Add(last_install_ > persisted_ ? last_install_.value - persisted_.value : 0);
   h.Add(next_seq_.value - persisted_.value).Add(last_sync_ > persisted_ ? last_sync_.value - persisted_.value : 0);
   for (const Sent& sent : sent_) {
     h.Add(sent.slots.size()).Add(sent.chosen);

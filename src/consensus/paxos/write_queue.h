@@ -5,7 +5,8 @@
 //
 // Invariants:
 //  1. A slot that was put again is not durable until its latest entry is. An installed snapshot counts at once: what it
-//     covers is chosen, and whatever is promised on it waits for its batch (Barrier).
+//     covers is chosen, and whatever is promised on it waits for its batch (Barrier). An answer that does not wait
+//     names DurablePart.
 //  2. Only entries, snapshots, promise and life cause a sync; how far slots are chosen travels with the next batch.
 #pragma once
 
@@ -46,6 +47,8 @@ class WriteQueue {
   LogIndex durable_chosen() const { return durable_chosen_; }
   // Every slot up to here that was ever put is durable.
   LogIndex DurableUpto() const { return unsynced_.empty() ? LogIndex(UINT64_MAX) : unsynced_.begin()->first.Prev(); }
+  // Of the slots up to `held`, those that a restart would find.
+  LogIndex DurablePart(LogIndex held) const;
 
   std::uint64_t Hash() const;
   void CheckInvariants() const;
@@ -59,12 +62,12 @@ class WriteQueue {
 
   std::vector<LogOp> ops_;
   std::vector<LogIndex> slots_;  // put by ops_
-  bool installs_ = false;
   bool hard_state_changed_ = false;
   bool chosen_changed_ = false;
   std::optional<HardState> written_;
   PersistSeq next_seq_{1};
   PersistSeq last_sync_;
+  PersistSeq last_install_;
   PersistSeq persisted_;
   LogIndex durable_chosen_;
   std::deque<Sent> sent_;                    // not yet persisted
