@@ -58,6 +58,7 @@ def the_page_s_program_runs_with_the_installed_library():
     locks = build(project("locks", page("cmake")[0], page("cpp")[1]), f"-DCMAKE_PREFIX_PATH={prefix}")
     with Cluster(3) as cluster:
         assert done(program, cluster.endpoints) == page("text")[0]
+        cluster.wait_for_locks()
         assert done(locks, cluster.endpoints) == page("text")[1]
 
 

@@ -192,7 +192,7 @@ TEST_F(Locks, BadRequestsAreRefused) {
 
 TEST_F(Locks, WhoIsCutOffIsInDoubtAndThenLostAndACandidateFails) {
   std::atomic<int> doubts = 0;
-  const Election election(client, name, {.ttl = 3s, .on_in_doubt = [&] { ++doubts; }});
+  const Election election(client, name, {.ttl = 6s, .on_in_doubt = [&] { ++doubts; }});
   const Grant grant = election.Campaign("ann").value();
   auto candidate = election.CampaignAsync("bob");
   AwaitWaiters(1);

@@ -23,7 +23,7 @@ import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
 from certificates import Ca  # noqa: E402
-from cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for  # noqa: E402
+from cluster import ETCDCTL, PATIENCE_SECONDS, PATIENT_ETCDCTL, QUORATE, CommandFailed, free_ports, run, wait_for  # noqa: E402
 from etcd_peer import ETCD  # noqa: E402
 
 CLEAN = {key: value for key, value in os.environ.items() if not key.startswith(("ETCD", "QUORATE_"))}
@@ -67,9 +67,10 @@ class Host:
 
 
 def etcdctl(port, *arguments, check=True):
-    done = subprocess.run([ETCDCTL, "--endpoints", f"localhost:{port}", *arguments], text=True, capture_output=True, timeout=PATIENCE_SECONDS,
-                          env={**CLEAN, "ETCDCTL_API": "3"})
-    assert done.returncode == 0 or not check, f"etcdctl {arguments}: {done.stderr}"
+    done = subprocess.run([ETCDCTL, "--endpoints", f"localhost:{port}", *PATIENT_ETCDCTL, *arguments], text=True, capture_output=True,
+                          timeout=PATIENCE_SECONDS, env={**CLEAN, "ETCDCTL_API": "3"})
+    if check and done.returncode != 0:
+        raise CommandFailed(f"etcdctl {arguments}: {done.stderr}")
     return done
 
 
@@ -90,7 +91,7 @@ def report(port, members=1):
         said := json.loads(etcdctl(port, "member", "list", "-w", "json").stdout),
         said if sum("clientURLs" in member for member in said["members"]) == members else None)[1])
     del listed["header"]["raft_term"]
-    healthy = etcdctl(port, "endpoint", "health")
+    healthy = wait_for("a healthy endpoint", lambda: etcdctl(port, "endpoint", "health"))
     return {"members": listed, "version": {"etcdserver", "etcdcluster"} & set(json.loads(get(port, "/version")[1])),
             "health": re.sub(r"took = \S+", "", healthy.stdout + healthy.stderr)}
 
@@ -194,7 +195,7 @@ exec etcd "$@"
                        ETCD_INITIAL_CLUSTER_TOKEN="compose", ETCD_INITIAL_CLUSTER_STATE="new",
                        ETCD_LISTEN_PEER_URLS=f"http://0.0.0.0:{peer}", ETCD_INITIAL_ADVERTISE_PEER_URLS=f"http://localhost:{peer}",
                        ETCD_LISTEN_CLIENT_URLS=f"http://0.0.0.0:{client}", ETCD_ADVERTISE_CLIENT_URLS=f"http://localhost:{client}")
-        etcdctl(ports[0][0], "--command-timeout", f"{PATIENCE_SECONDS}s", "put", "k", "v")
+        wait_for("a first write", lambda: etcdctl(ports[0][0], "put", "k", "v"))
         said = [report(client, members=3) for client, _ in ports]
         return said, wait_for("it everywhere", lambda: [etcdctl(client, "get", "k").stdout for client, _ in ports] == ["k\nv\n"] * 3)
     same_of_both(setup)

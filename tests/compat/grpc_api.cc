@@ -417,7 +417,10 @@ void DeadlinesAndMetadata(Api& api) {
     const auto stream = api.Next().watch->Watch(&context);
     etcdserverpb::WatchResponse response;
     stream->Read(&response);
-    Print("a watch with a deadline: error " + Number(stream->Finish().error_code()));
+    // Either end may notice first, and etcd has the words for it but not always the code.
+    const grpc::Status end = stream->Finish();
+    const bool over = end.error_code() == grpc::DEADLINE_EXCEEDED || end.error_message() == "context deadline exceeded";
+    Print("a watch with a deadline: " + (over ? "its time is up" : "error " + Number(end.error_code())));
   }
   {
     grpc::ClientContext context;

@@ -1,5 +1,6 @@
 """Real `quorate serve` processes for the tests in this folder: start, kill, restart, wait for a condition. Standard library only."""
 import functools
+import http.client
 import itertools
 import json
 import os
@@ -13,6 +14,7 @@ import sys
 import tempfile
 import threading
 import time
+import traceback
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -21,6 +23,11 @@ ETCDCTL = os.environ.get("QUORATE_ETCDCTL", str(ROOT / "build/peers/usr/bin/etcd
 PROTOCOL = os.environ.get("QUORATE_PROTOCOL", "raft")
 OTHER_PROTOCOLS = [protocol for protocol in ("raft", "paxos", "zab") if protocol != PROTOCOL]
 PATIENCE_SECONDS = 120  # for a condition that must come true; generous because the machine may be busy
+PATIENT_ETCDCTL = ("--dial-timeout=30s", "--command-timeout=30s")  # for what must succeed: its own limits are 2 s and 5 s
+
+
+class CommandFailed(AssertionError):
+    """Ends a test; within wait_for it means "not yet"."""
 
 
 class Ports:
@@ -28,6 +35,7 @@ class Ports:
     connections. Whoever holds the block's name, an abstract unix socket, has it; it is given back when the process ends, however it ends."""
 
     FIRST, BLOCK, BLOCKS = 10_000, 200, 110
+    lock = threading.Lock()  # threads that began together would each take a block, and all but one give it back
 
     def __init__(self):
         self.name = socket.socket(socket.AF_UNIX)
@@ -60,7 +68,8 @@ def ports():
 
 def free_ports(count):
     """Ports that nobody has, all different."""
-    return [ports().take() for _ in range(count)]
+    with Ports.lock:
+        return [ports().take() for _ in range(count)]
 
 
 def wait_for(what, condition):
@@ -72,7 +81,7 @@ def wait_for(what, condition):
             result = condition()
             if result:
                 return result
-        except (OSError, subprocess.SubprocessError, ValueError) as error:
+        except (OSError, subprocess.SubprocessError, ValueError, http.client.HTTPException, CommandFailed) as error:
             last = error
         time.sleep(0.05)
     raise AssertionError(f"gave up waiting for {what}" + (f": {last}" if last else ""))
@@ -239,11 +248,18 @@ class Cluster:
         for member in self.members:
             wait_for(f"{member.name} to be healthy", member.healthy)
 
+    def wait_for_locks(self):
+        """A new cluster is healthy before it has raised its feature level, and each member hears of that in its own time."""
+        for member in self.members:
+            command = [QUORATE, "locks", "run", "ready", "--endpoints", member.etcd, "--", "true"]
+            wait_for(f"{member.name} to have locks", lambda: subprocess.run(command, capture_output=True, check=True, timeout=PATIENCE_SECONDS))
+
     def etcdctl(self, *arguments, endpoints=None, check=True, stdin=None):
-        done = subprocess.run([ETCDCTL, "--endpoints", endpoints or self.endpoints, *arguments], input=stdin, text=True,
+        patience = PATIENT_ETCDCTL if check else ()
+        done = subprocess.run([ETCDCTL, "--endpoints", endpoints or self.endpoints, *patience, *arguments], input=stdin, text=True,
                               capture_output=True, timeout=PATIENCE_SECONDS, env={**os.environ, "ETCDCTL_API": "3"})
         if check and done.returncode != 0:
-            raise AssertionError(f"etcdctl {' '.join(arguments)}: {done.stderr.strip()}")
+            raise CommandFailed(f"etcdctl {' '.join(arguments)}: {done.stderr.strip()}")
         return done
 
     def leader(self):
@@ -278,5 +294,7 @@ def run(tests):
         except Exception as error:  # noqa: BLE001: a test may fail in any way
             failed += 1
             print(f"FAIL  {test.__name__}: {type(error).__name__}: {error}", flush=True)
+            for frame in [frame for frame in traceback.extract_tb(error.__traceback__)[1:] if frame.filename.startswith(str(ROOT))][:3]:
+                print(f"      {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}", flush=True)
     print(f"{len(wanted) - failed} passed, {failed} failed")
     sys.exit(1 if failed else 0)

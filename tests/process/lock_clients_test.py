@@ -68,7 +68,7 @@ def desk_at(members=1):
     with Cluster(members) as cluster:
         desk = Desk(cluster)
         try:
-            desk.sh("until quorate locks run ready -- true; do sleep 0.05; done")  # a new cluster raises its feature level first
+            cluster.wait_for_locks()
             yield desk
         finally:
             for process in desk.started:
@@ -155,7 +155,7 @@ def nothing_outlives_a_kill_or_a_break():
             holder = desk.stubborn("a --ttl 4")
             desk.sh(blow.format(holder.pid))
             ended(holder, status)  # when all have closed its output
-            desk.sh(NONE_IS_LEFT)
+            desk.sh(f"until {NONE_IS_LEFT}; do sleep 0.02; done")  # the dead are listed until somebody has waited for them
 
 
 def holder_and_queue_outlive_their_member():
@@ -218,7 +218,7 @@ def each_command_that_writes_takes_a_fence_or_a_reason():
 def the_load_generator_finds_exclusion_while_the_leader_is_killed():
     with desk_at(3) as desk:
         load = desk.start("quorate", "bench", "locks", *"--clients 24 --locks 2 --hold 1ms --warmup 0 --seconds 4 --json".split())
-        desk.sh("until quorate locks ls | grep -q bench; do sleep 0.02; done; sleep 0.2")
+        wait_for("the load", lambda: load.poll() is not None or desk.cluster.leader().metric("quorate_applied_index") > 150)
         desk.cluster.leader().kill()
         report = json.loads(ended(load))
         assert report["ops"] > 0 and report["two_holders"] == report["old_tokens"] == 0, report

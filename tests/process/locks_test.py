@@ -59,7 +59,8 @@ def take(address, ttl_ms=DAY_MS):
 
 def guarded(cluster):
     at = cluster.members[0].etcd
-    wait_for("the level of locks", lambda: post(at, "locks/guard", {"name": "l", "prefix": b64("g/")}).status == 200)
+    cluster.wait_for_locks()
+    ask(at, "locks/guard", name="l", prefix=b64("g/"))
     return at
 
 
@@ -155,6 +156,7 @@ def no_write_is_lost_while_holders_stop_leaders_die_and_members_change():
             for worker in workers:
                 worker.kill()
                 worker.join()
+        cluster.wait_healthy()
         at = cluster.members[-1].etcd
         writes, history = int(ask(at, "kv/range", key=b64("g/n"))["kvs"][0]["version"]), []
         with post(at, "watch", {"create_request": {"key": b64("g/n"), "start_revision": began}}) as watch:

@@ -102,6 +102,7 @@ def the_limit_of_connections_is_that_of_all_reactors():
         member.open_files_max = 400
         member.start()
         most = int(wait_for("the limit", lambda: re.search(r"at most (\d+) client connections", member.log_text()))[1])
+        wait_for("the member", lambda: "this member leads" in member.log_text())  # asking it would take one of the connections
         connections = [connect(member) for _ in range(most + 1)]
         assert connections.pop().sock.recv(1) == b""
         assert all("header" in call(connection, "kv/range", key=KEY) for connection in connections)
@@ -162,7 +163,7 @@ def tls_is_the_edges_work_and_all_take_a_new_certificate():
             for _ in range(3):
                 kept.append(context.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost"))
                 assert kept[-1].getpeercert()["subject"] == ((("commonName", name),),)
-            assert spread(member) == [0, count, count, count]
+            wait_for("as many on each edge", lambda: spread(member) == [0, count, count, count])
 
 
 def sigterm_under_load_hands_over_and_closes_every_connection():

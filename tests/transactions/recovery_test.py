@@ -20,6 +20,7 @@ from shop import PATIENCE_SECONDS, QUORATE, START, EtcdCluster, Proxy, Shop, ask
 
 BRANCHES = int(os.environ.get("QUORATE_BRANCHES", "300"))
 LIMIT_MS = 1_000
+DECIDER_LIMIT_MS = 8_000  # recovery may roll back what is not decided by then
 
 
 def page(address, path):
@@ -27,9 +28,13 @@ def page(address, path):
         return answer.read().decode()
 
 
+def recoverer(member):
+    return (json.loads(page(member.admin, "/status.json")).get("transactions") or {}).get("by")
+
+
 def leave(shop, address, decide=True, token=None, id=""):
     """Goes as far as a program can before it dies: prepared, and decided or not."""
-    begun = ask(address, "dtx/begin", token, databases=["orders"], limit_ms=LIMIT_MS, id=id)
+    begun = ask(address, "dtx/begin", token, databases=["orders"], limit_ms=DECIDER_LIMIT_MS if decide else LIMIT_MS, id=id)
     shop.orders.ask(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
     if decide:
         ask(address, "dtx/decide", token, id=begun["id"])
@@ -46,13 +51,13 @@ def a_member_ends_what_programs_leave():
         wait_for("the one that was not to be rolled back", lambda: shop.orders.prepared() == [])
         assert shop.orders.amounts() == [START - 1]
         # Whoever looks after them dies, and another member follows.
-        by = json.loads(page(first.admin, "/status.json"))["transactions"]["by"]
+        by = wait_for("its report", lambda: recoverer(first))
         next(member for member in shop.cluster.members if member.name == by).kill()
         alive = next(member for member in shop.cluster.members if member.name != by)
         wait_for("a leader", lambda: shop.cluster.etcdctl("put", "alive", "yes", endpoints=alive.etcd, check=False).returncode == 0)
         leave(shop, alive.etcd)
         wait_for("another member to end it", lambda: shop.orders.prepared() == [])
-        assert json.loads(page(alive.admin, "/status.json"))["transactions"]["by"] != by
+        wait_for("the other's report", lambda: recoverer(alive) not in (None, "", by))
 
 
 def the_oldest_in_doubt_is_shown():
@@ -63,8 +68,7 @@ def the_oldest_in_doubt_is_shown():
             return next(float(line.split()[-1]) for line in page(member.admin, "/metrics").splitlines() if line.startswith(name))
         wait_for("somebody to look after transactions", lambda: shown("quorate_transactions_recovery") == 1)
         made = int(time.time() * 1000) - 40_000
-        with open(shop.databases.parent / "n1.log", encoding="utf-8") as log:
-            assert "looking after transactions" in log.read()
+        wait_for("the log to say so", lambda: "looking after transactions" in member.log_text())
         leave(shop, member.etcd, decide=False)
         wait_for("it to be rolled back", lambda: shop.orders.prepared() == [])
         # One that the store does not know: a database that was restored has such. Recovery leaves it to a person.
@@ -95,7 +99,8 @@ def what_somebody_has_ended_by_hand_is_told_where_a_person_decides():
         assert said.returncode == 0, (said.stdout, said.stderr)
         shop.recover()
         wait_for("it to be told", lambda: "orders held no branch of it" in shop.dtx("show", id).stdout)
-        assert (shop.orders.amounts(), shop.stock.amounts(), shop.in_doubt()) == ([START - 1], [START], [])
+        wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
+        assert (shop.orders.amounts(), shop.stock.amounts()) == ([START - 1], [START])
         wait_for("the report to have it, of one database", lambda: shop.report().count("missing=1") == 1)
 
 
