@@ -60,14 +60,26 @@ add_library(quorate_options INTERFACE)
 target_include_directories(quorate_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
 target_compile_options(quorate_options INTERFACE -Wall -Wextra
                        # In units, a file's names are not shadowed by those that another file keeps to itself.
-                       $<IF:$<BOOL:$<TARGET_PROPERTY:QUORATE_OWN_NAMES>>,-Wshadow=local,-Wshadow> -Wnon-virtual-dtor -Woverloaded-virtual -Werror
+                       $<IF:$<BOOL:${QUORATE_UNITS}>,-Wshadow=local,-Wshadow> -Wnon-virtual-dtor -Woverloaded-virtual -Werror
                        # g++ 12 sees overlaps in std::string that are not there (GCC bug 105651); clang-tidy does not know it.
                        -Wno-unknown-warning-option -Wno-restrict
                        -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 if(QUORATE_UNITS)
   # Of a type that its own file keeps to itself, g++ thinks that others see it.
   target_compile_options(quorate_options INTERFACE -Wno-subobject-linkage)
+  # These come and go with what is inlined, so with a file's neighbours in its unit.
+  target_compile_options(quorate_options INTERFACE -Wno-error=maybe-uninitialized -Wno-error=array-bounds -Wno-error=stringop-overflow
+                         -Wno-error=stringop-overread -Wno-error=free-nonheap-object)
 endif()
+# g++ spends a tenth of its time collecting its garbage, unless it may take a GiB first. The code is the same.
+cmake_host_system_information(RESULT machine QUERY TOTAL_PHYSICAL_MEMORY NUMBER_OF_LOGICAL_CORES)
+list(JOIN machine / machine)
+math(EXPR mib_a_core ${machine})
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND mib_a_core GREATER 3500)
+  add_compile_options(--param=ggc-min-heapsize=1048576)
+endif()
+# Tests run once, so compile time counts, and -Og takes less than -O0. What g++ 12 then guesses from the flow of values is mostly wrong.
+set(QUORATE_TEST_OPTIONS -Og -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-format-truncation)
 if(QUORATE_BUGS)
   target_compile_definitions(quorate_options INTERFACE QUORATE_BUGS=1)
 endif()
@@ -115,15 +127,33 @@ function(quorate_library name)
   endif()
 endfunction()
 
+# Keeps of the list `out` the files that have tests of seeded bugs, or one that tests/sim/bug_tests.txt names.
+function(quorate_keep_bug_tests out)
+  file(STRINGS ${CMAKE_SOURCE_DIR}/tests/sim/bug_tests.txt names REGEX "^[a-z]")
+  list(TRANSFORM names REPLACE "^.*\\.([A-Za-z0-9_]+).*$" "\\1")
+  list(JOIN names "|" names)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${${out}})
+  set(kept "")
+  foreach(file ${${out}})
+    file(READ ${file} text)
+    if(text MATCHES "QUORATE_BUGS|${names}")
+      list(APPEND kept ${file})
+    endif()
+  endforeach()
+  set(${out} ${kept} PARENT_SCOPE)
+endfunction()
+
 function(quorate_tests name)
   cmake_parse_arguments(ARG "OPTIMIZED" "" "DEPS" ${ARGN})
   quorate_sources(files TRUE)
+  if(QUORATE_BUGS)
+    quorate_keep_bug_tests(files)
+  endif()
   quorate_units(sources "${files}" test_units)
   if(sources)
     add_executable(${name}_test ${sources})
     target_link_libraries(${name}_test PRIVATE quorate_${name} ${ARG_DEPS} gtest gmock gtest_main Threads::Threads)
-    # Tests run once, so compile time counts. g++ 12 takes the members of a moved std::variant for uninitialized.
-    target_compile_options(${name}_test PRIVATE $<IF:$<BOOL:${ARG_OPTIMIZED}>,-O1,-O0> -Wno-maybe-uninitialized)
+    target_compile_options(${name}_test PRIVATE ${QUORATE_TEST_OPTIONS} $<$<BOOL:${ARG_OPTIMIZED}>:-O1>)
     add_test(NAME ${name} COMMAND ${name}_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   endif()
 endfunction()

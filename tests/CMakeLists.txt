@@ -70,10 +70,10 @@ quorate_labelled_test(transactions.databases matrix raft ${Python3_EXECUTABLE} $
 quorate_labelled_test(transactions.paxos matrix paxos ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transactions/transactions_test.py)
 quorate_labelled_test(transactions.zab matrix zab ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transactions/transactions_test.py)
 set_tests_properties(transactions.databases transactions.paxos transactions.zab PROPERTIES SKIP_RETURN_CODE 77)
-quorate_process_test(client_library client_library/client_library_test.py)
+quorate_process_test(client_library.programs client_library/client_library_test.py)
 add_executable(lock_cases client_library/lock_cases.cc)
 target_link_libraries(lock_cases PRIVATE quorate_client_library gtest gtest_main)
-target_compile_options(lock_cases PRIVATE -O0)
+target_compile_options(lock_cases PRIVATE ${QUORATE_TEST_OPTIONS})
 quorate_protocol_test(process.lock_clients raft process/lock_clients_test.py)
 
 # The simulator's trace page, the status page and a websocket in a real browser; skipped where there is none.
@@ -82,6 +82,7 @@ quorate_process_test(browser.status_page browser/status_page_test.py)
 quorate_process_test(browser.websocket browser/websocket_test.py)
 set_tests_properties(browser.trace_page browser.status_page browser.websocket PROPERTIES SKIP_RETURN_CODE 77)
 
+include(fuzz/mutations.cmake)
 add_subdirectory(crash_lab)
 add_subdirectory(packaging)
 add_test(NAME mutants.places COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/places_test.py)

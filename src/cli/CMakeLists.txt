@@ -5,7 +5,6 @@ quorate_units(cli_units "${cli_sources}" units)
 add_library(quorate_cli STATIC ${cli_units})
 find_library(YAML_STATIC libyaml.a REQUIRED)
 target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_client quorate_client_library quorate_ledger_client quorate_sim PRIVATE ${YAML_STATIC})
-set_target_properties(quorate_cli PROPERTIES QUORATE_OWN_NAMES ${QUORATE_UNITS})
 set(notices ${CMAKE_CURRENT_BINARY_DIR}/notices.cc)
 add_custom_command(OUTPUT ${notices} COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices ${notices} VERBATIM
                    DEPENDS ${PROJECT_SOURCE_DIR}/tools/make-notices ${PROJECT_SOURCE_DIR}/packaging/linked.txt ${PROJECT_SOURCE_DIR}/LICENSE)

@@ -19,10 +19,11 @@ target_sources(quorate_sim PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/scenario_texts.cc
 quorate_tests(sim OPTIMIZED)
 # The exhaustive explorations are tests of their own, so that they run beside the seeds.
 set(QUORATE_EXPLORATIONS Raft Paxos Zab)
+set_tests_properties(sim PROPERTIES ENVIRONMENT "GTEST_FILTER=-Explore*:*RunProtocol*")
 if(QUORATE_BUGS)
   set(QUORATE_EXPLORATIONS Bugs)
+  set_tests_properties(sim PROPERTIES ENVIRONMENT "GTEST_FILTER=*Bug*-Explore*" COST 100)
 endif()
-set_tests_properties(sim PROPERTIES ENVIRONMENT "GTEST_FILTER=-Explore*:*RunProtocol*")
 add_test(NAME sim.explorer COMMAND sim_test --gtest_filter=Explorer.* WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 foreach(suite ${QUORATE_EXPLORATIONS})
   add_test(NAME sim.explore.${suite} COMMAND sim_test --gtest_filter=Explore${suite}.* WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

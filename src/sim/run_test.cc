@@ -6,6 +6,7 @@
 #include <fstream>
 #include <set>
 #include <string>
+#include <tuple>
 
 #include "base/check.h"
 #include "base/log.h"
@@ -155,11 +156,14 @@ TEST(SeededBugs, EachHasItsReferenceAndItsCheckers) {
 
 TEST(SeededBugs, EachIsCaughtAtItsPinnedSeedAndTheSeedIsGoodWithoutIt) {
   std::set<std::string> caught;
+  std::set<std::tuple<consensus::Protocol, std::uint64_t, std::string>> tried;  // most bugs share their seed
   for (const PinnedSeed& pinned : ReadPinnedSeeds(kPinned + "bug_seeds.txt")) {
     const SeededBug* bug = FindSeededBug(pinned.name);
     ASSERT_NE(bug, nullptr) << pinned.name;
     EXPECT_TRUE(!bug->protocol || *bug->protocol == pinned.protocol) << pinned.name;
-    EXPECT_TRUE(RunSeedApart(Pinned(pinned)).ok()) << pinned.name << " " << pinned.seed;
+    if (tried.emplace(pinned.protocol, pinned.seed, pinned.scenario).second) {
+      EXPECT_TRUE(RunSeedApart(Pinned(pinned)).ok()) << pinned.name << " " << pinned.seed;
+    }
     RunOptions options = Pinned(pinned);
     options.bug = pinned.name;
     const Report report = RunSeedApart(options);

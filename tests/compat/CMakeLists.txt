@@ -25,6 +25,6 @@ add_custom_command(
 # Generated again, not taken from quorate_proto: that one is linked with the static libprotobuf, gRPC with the shared one.
 add_executable(grpc_api grpc_api.cc grpc_api_client.cc ${generated})
 target_include_directories(grpc_api SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-target_compile_options(grpc_api PRIVATE -Wall -Wextra -Wshadow -O1)
+target_compile_options(grpc_api PRIVATE -Wall -Wextra -Wshadow ${QUORATE_TEST_OPTIONS})
 target_link_libraries(grpc_api PRIVATE PkgConfig::GRPCPP protobuf::libprotobuf Threads::Threads)
 set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-w")

@@ -1,4 +1,5 @@
-// A fuzz target: one decoder or a family of them. main.cc gives it to libFuzzer; each x_fuzz.cc defines both functions.
+// A fuzz target: one decoder or a family of them. main.cc gives it to libFuzzer, mutate_main.cc does without; each
+// x_fuzz.cc defines both functions.
 //
 // What a target checks besides "it does not crash": what was decoded encodes, and decodes to the same again; what was
 // counted is given back.
