@@ -39,7 +39,7 @@ package: build
 image: build packages-image
 	@tools/make-image
 
-test: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
+test: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests
 
 test-full: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
