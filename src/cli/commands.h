@@ -41,6 +41,7 @@ void AddCompletion(CLI::App& app, Action* action);
 void AddMan(CLI::App& app, Action* action);
 void AddVersion(CLI::App& app, Action* action);
 void AddLicenses(CLI::App& app, Action* action);
+void AddDoctor(CLI::App& app, Action* action);
 void AddStatus(CLI::App& app, Action* action);
 void AddMember(CLI::App& app, Action* action);
 void AddSnapshot(CLI::App& app, Action* action);

@@ -71,10 +71,12 @@ std::string Advice(const std::vector<Word>& words) {
   }
   if (!has(&Word::knows_leader)) {
     return "Without a leader nothing is written, and only --serializable reads are answered. More than half of the "
-           "members must run and reach each other: start those that do not, or read in their logs whom they miss.";
+           "members must run and reach each other: start those that do not. `quorate doctor` says who is missing, and "
+           "what to do if they are lost.";
   }
   return silent ? "The cluster has a leader: try again without the endpoints that do not answer."
-                : "The cluster has a leader: try again, with a longer --timeout if it is busy.";
+                : "The cluster has a leader: try again, with a longer --timeout if it is busy. `quorate doctor` finds "
+                  "slow disks and members that are behind.";
 }
 
 }  // namespace

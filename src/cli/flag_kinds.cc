@@ -25,6 +25,9 @@ constexpr Kind kKinds[] = {
      "--verify-wait --fault-at --ttl --wait --hold TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes "},
     {FlagKind::kList, " --endpoints --to --peer --pids ENDPOINT DESTINATION "},
+    {FlagKind::kTime, " --backup-age "},
+    {FlagKind::kList, " --ignore "},
+    {FlagKind::kText, " --backups "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
      "--to-revision --watches --writers --attempt --places --ticket --clients --locks REVISION TOKEN "},

@@ -203,7 +203,7 @@ void Announce(const LocalArguments& arguments, const std::vector<LocalNode>& nod
     std::printf("%zu nodes are up (%s), data and logs in %s\n\n", nodes.size(), arguments.protocol.c_str(),
                 arguments.directory.c_str());
     for (const LocalNode& node : nodes) {
-      std::printf("  %s  etcd %s  admin http://%s/metrics  pid %d\n", node.name.c_str(),
+      std::printf("  %s  etcd %s  status page http://%s/  pid %d\n", node.name.c_str(),
                   Loopback(node.etcd_port).c_str(), Loopback(node.admin_port).c_str(), node.pid);
     }
     std::printf(

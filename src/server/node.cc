@@ -31,12 +31,14 @@
 #include "server/directory/data_directory.h"
 #include "server/directory/keyspace.h"
 #include "server/etcd_file/download.h"
+#include "server/health/pulse.h"
 #include "server/membership/join.h"
 #include "server/membership/set_back_members.h"
 #include "server/metrics/leader_count.h"
 #include "server/metrics/metered_backend.h"
 #include "server/metrics/peer_times.h"
 #include "server/ports/admin.h"
+#include "server/ports/early_port.h"
 #include "server/ports/front.h"
 #include "server/ports/probe_port.h"
 #include "server/process/cores.h"
@@ -87,20 +89,24 @@ class Node {
     if (!keys.ok()) return keys.status();
     jwt_keys_ = *std::move(keys);
     RETURN_IF_ERROR(CheckDatabases(config_));
+    early_port_.emplace(config_);
     Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config_.data_dir, executor_);
     if (!disk.ok()) return disk.status();
     disk_ = *std::move(disk);
     if (parts_.wrap_disk) disk_ = parts_.wrap_disk(std::move(disk_), executor_);
     Result<DataDirectory> directory = DataDirectory::Open(*disk_, random_, &config_, [this](ServeConfig* config) {
+      early_port_->Say("asks the cluster to be let in");
       manager_.Say("asks the cluster to be let in");
       return AskToJoin(config);
     });
     if (!directory.ok()) return directory.status();
     directory_ = *std::move(directory);
     manager_.Say("reading the log");
+    early_port_->Say("reading the log");
     RETURN_IF_ERROR(OpenLog());
     RETURN_IF_ERROR(directory_->LogOpened(log_->fresh()));
     RETURN_IF_ERROR(OpenTransport());
+    early_port_.reset();
     net::ServerLimits limits = LimitsFor(config_.max_request_bytes);
     limits.max_connections = descriptors_.client_connections;
     limits.connections_kept = config_.home_connections;
@@ -368,7 +374,7 @@ class Node {
     host_ = *std::move(host);
     FollowMembers();
     OpenFronts();
-    links().Start(&host_->group());
+    links().Start(&pulse_->listener());
     if (config_.databases.empty()) return Status::Ok();
     drivers_.emplace(*frontend_, reactor_);
     return drivers_->Start(config_, executor_);
@@ -424,6 +430,7 @@ class Node {
     const std::uint64_t now = clock_.MonotonicNs();
     leader_report_->Look(now);
     reactors_->Look(now);
+    pulse_->Look(now);
     leaders_.See(host_->group().status().leadership.leader.value_or(ReplicaId()));
     peer_times_.Look(now, *transport_);
     set_back_->Tick(now);
@@ -451,9 +458,9 @@ class Node {
     reactors_.emplace(*metered_, executor_, etcd_.get());
     host_->backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
     recovery_.emplace(RecoveryReport::From(machine()));
+    TakePulse();
     admin_ = std::make_unique<Admin>(
-        Sources(),
-        StatusSources{config_, host_->backend(), meter_, [this] { return Linked(); }, *recovery_, clock_.MonotonicNs()},
+        Sources(), StatusSources{config_, host_->backend(), meter_, *pulse_, *recovery_, clock_.MonotonicNs()},
         *frontend_);
     frontend_->ServeMetrics([this] { return RenderMetrics(Sources()); });
     const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
@@ -463,6 +470,15 @@ class Node {
     fronts_.probes.Become(nullptr, *probes_, count);
     reactors_->Start(edges_, fronts_.etcd, frontend_options);
     if (etcd_) etcd_->Accept();
+  }
+
+  void TakePulse() {
+    pulse_.emplace(health::Pulse::Sources{config_, host_->group(), host_->backend(), *transport_, links(), *memory_,
+                                          *disk_, clock_, *reactors_, meter_, *recovery_,
+                                          descriptors_.client_connections,
+                                          [this] { return log_->low_on_space() || engine_->out_of_room(); }});
+    fronts_.admin.ServeVitals([this] { return health::EncodeVitals(pulse_->All()); });
+    fronts_.etcd.ServeVitals([this] { return health::EncodeVitals(pulse_->AllForAnybody()); });
   }
 
   MetricsSources Sources() {
@@ -476,7 +492,8 @@ class Node {
             peer_times_,
             *frontend_,
             *recovery_,
-            *reactors_};
+            *reactors_,
+            [this] { return pulse_->Own(); }};
   }
 
   // Who the others are, and how they are.
@@ -555,6 +572,8 @@ class Node {
   std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::optional<RecoveryReport> recovery_;
+  std::optional<health::Pulse> pulse_;
+  std::optional<EarlyPort> early_port_;
   std::unique_ptr<Admin> admin_;
   std::optional<Drivers> drivers_;
   std::optional<ProbePort> probes_;

@@ -43,6 +43,11 @@ void Meter::Read(std::uint64_t now_ns, std::uint64_t took_ns) {
   reads_.Add(took_ns);
 }
 
+void Meter::Watching(std::uint64_t now_ns, std::uint64_t watches) {
+  Roll(now_ns);
+  watches_ = watches;
+}
+
 const std::deque<Meter::Second>& Meter::Seconds(std::uint64_t now_ns) {
   Roll(now_ns);
   return seconds_;
@@ -50,12 +55,13 @@ const std::deque<Meter::Second>& Meter::Seconds(std::uint64_t now_ns) {
 
 void Meter::Roll(std::uint64_t now_ns) {
   if (now_ns < began_ns_ + kSecondNs) return;
-  seconds_.push_back({Summary(writes_), Summary(reads_)});
+  seconds_.push_back({Summary(writes_), Summary(reads_), watches_});
   writes_.Clear();
   reads_.Clear();
   began_ns_ += kSecondNs;
   const std::uint64_t quiet = (now_ns - began_ns_) / kSecondNs;
-  for (std::uint64_t i = 0; i < std::min<std::uint64_t>(quiet, kSecondsKept); ++i) seconds_.emplace_back();
+  for (std::uint64_t i = 0; i < std::min<std::uint64_t>(quiet, kSecondsKept); ++i)
+    seconds_.push_back({{}, {}, watches_});
   began_ns_ += quiet * kSecondNs;
   while (seconds_.size() > kSecondsKept) seconds_.pop_front();
 }

@@ -1,8 +1,8 @@
 // Meter: what this member's clients got in each of the last ten minutes' seconds: how many writes and linearizable
-// reads, and how long they took. For the status page.
+// reads, and how long they took, how many watches they had; and when one last saved a snapshot. For the status page.
 //
-// Fed by MeteredBackend, read by StatusJson. Thread rule: the reactor's thread. Times are the monotonic clock's.
-// Invariants: a second is in seconds() once it is over, also when nothing happened in it; memory is fixed.
+// Fed by MeteredBackend and Pulse, read by StatusJson. Thread rule: the reactor's thread. Times are the monotonic
+// clock's. Invariants: a second is in seconds() once it is over, also when nothing happened in it; memory is fixed.
 #pragma once
 
 #include <array>
@@ -41,11 +41,15 @@ class Meter {
   struct Second {
     Latency writes;
     Latency reads;
+    std::uint64_t watches = 0;
   };
 
   explicit Meter(std::uint64_t now_ns) : began_ns_(now_ns) {}
   void Wrote(std::uint64_t now_ns, std::uint64_t took_ns);
   void Read(std::uint64_t now_ns, std::uint64_t took_ns);
+  void Watching(std::uint64_t now_ns, std::uint64_t watches);
+  void Saved(std::int64_t wall_ns) { saved_wall_ns_ = wall_ns; }
+  std::int64_t saved_wall_ns() const { return saved_wall_ns_; }  // 0: never
   // Oldest first, without the one that is not over yet.
   const std::deque<Second>& Seconds(std::uint64_t now_ns);
 
@@ -55,6 +59,8 @@ class Meter {
   std::uint64_t began_ns_;  // of the present second
   Durations writes_;
   Durations reads_;
+  std::uint64_t watches_ = 0;
+  std::int64_t saved_wall_ns_ = 0;
   std::deque<Second> seconds_;
 };
 

@@ -59,10 +59,30 @@ class MeteredBackend final : public coord::Backend {
     backend_.MoveLeader(context, to, std::move(done));
   }
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
-    return backend_.OpenSnapshot(format);
+    Result<std::unique_ptr<coord::SnapshotDownload>> download = backend_.OpenSnapshot(format);
+    if (download.ok()) *download = std::make_unique<Download>(std::move(*download), *this);
+    return download;
   }
 
  private:
+  // Counts as a backup when its last piece is taken.
+  class Download final : public coord::SnapshotDownload {
+   public:
+    Download(std::unique_ptr<coord::SnapshotDownload> download, MeteredBackend& of)
+        : download_(std::move(download)), of_(of) {}
+    std::uint64_t size_estimate_bytes() const override { return download_->size_estimate_bytes(); }
+    void Next(std::function<void(Result<Piece>)> done) override {
+      download_->Next([&of = of_, done = std::move(done)](Result<Piece> piece) {
+        if (piece.ok() && piece->last) of.meter_.Saved(of.clock_.WallNs());
+        done(std::move(piece));
+      });
+    }
+
+   private:
+    const std::unique_ptr<coord::SnapshotDownload> download_;
+    MeteredBackend& of_;
+  };
+
   coord::Backend& backend_;
   const env::Clock& clock_;
   Meter& meter_;

@@ -10,6 +10,7 @@
 
 #include "server/metrics/etcd_metrics.h"
 #include "server/metrics/exposition.h"
+#include "server/metrics/vitals_metrics.h"
 
 namespace quorate::server {
 namespace {
@@ -171,6 +172,7 @@ std::string RenderMetrics(const MetricsSources& sources) {
   AddReactors(sources.reactors.threads(), &exposition);
   AddProcess(&exposition);
   sources.recovery.AddMetrics(&exposition);
+  if (sources.vitals) AddVitalsMetrics(sources.vitals(), &exposition);
   AddEtcdMetrics(sources, &exposition);
   return exposition.Take();
 }

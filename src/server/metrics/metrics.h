@@ -14,6 +14,7 @@
 #include "frontend/etcd/etcd_frontend.h"
 #include "replica/group.h"
 #include "server/databases/recovery_report.h"
+#include "server/health/vitals.h"
 #include "server/metrics/peer_times.h"
 #include "server/reactors/reactors.h"
 #include "wal/log.h"
@@ -32,6 +33,7 @@ struct MetricsSources {
   const frontend::etcd::EtcdFrontend& frontend;
   RecoveryReport& recovery;
   const Reactors& reactors;
+  std::function<health::Vitals()> vitals = nullptr;
 };
 
 std::string RenderMetrics(const MetricsSources& sources);

@@ -28,7 +28,11 @@ void Front::Handle(const net::HttpRequest& request, std::function<void(net::Http
       http_->Handle(asked, done);
     });
   }
+  const bool vitals = request.target == "/vitals" && request.method == "GET";
+  if (vitals && vitals_) return done({.content_type = "application/json", .body = vitals_()});
   if (http_ != nullptr) return http_->Handle(request, std::move(done));
+  if (request.target.starts_with("/livez")) return done({.body = "ok\n"});  // a long start is no reason for another
+  if (vitals) return done({.status = 503, .body = what_ + "\n"});
   net::HttpResponse response;
   response.status = 503;
   response.content_type = "application/json";

@@ -1,6 +1,6 @@
 // Front: what a client's or the admin port answers with. The ports are opened before the keyspace is, which may take
-// seconds; until Become, the admin port tells that the member is starting, and how far it is. The client port accepts
-// nobody until then: a client that knows several members would send writes here, and not repeat them elsewhere.
+// seconds; until Become, the admin port tells that the member lives and is starting, and how far it is. The client port
+// accepts nobody until then: a client that knows several members would send writes here, and not repeat them elsewhere.
 //
 // Made by Node, one for each port. Thread rule: the reactor's thread.
 #pragma once
@@ -22,6 +22,8 @@ class Front final : public net::GrpcService, public net::HttpService {
 
   // How far it is: "opening the keyspace: 35 %". Nothing in it needs escaping.
   void Say(std::string what) { what_ = std::move(what); }
+  // What a GET of /vitals gets from now on.
+  void ServeVitals(std::function<std::string()> json) { vitals_ = std::move(json); }
   void Become(net::GrpcService* grpc, net::HttpService& http, Count count = nullptr);
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
@@ -36,6 +38,7 @@ class Front final : public net::GrpcService, public net::HttpService {
   net::GrpcService* grpc_ = nullptr;
   net::HttpService* http_ = nullptr;
   Count count_;
+  std::function<std::string()> vitals_;
 };
 
 }  // namespace quorate::server

@@ -3,6 +3,7 @@
 #include <boost/json/src.hpp>
 
 #include "consensus/core.h"
+#include "server/health/diagnosis.h"
 #include "server/metrics/metrics.h"
 
 namespace quorate::server {
@@ -20,18 +21,33 @@ json::array Texts(const std::vector<std::string>& texts) {
   return out;
 }
 
-json::array Members(const StatusSources& sources) {
-  const std::set<ReplicaId> linked = sources.linked();
+json::array Members(const StatusSources& sources, const health::Vitals& own) {
   json::array out;
   for (const coord::MemberInfo& member : sources.backend.members()) {
     out.push_back(json::object{{"id", IdText(member.id)},
                                {"name", member.name},
                                {"learner", member.learner},
-                               {"linked", linked.contains(member.id)},
+                               {"linked", member.id != own.id && own.Reaches(member.id)},
                                {"client_urls", Texts(member.client_urls)},
                                {"peer_urls", Texts(member.peer_urls)}});
   }
   return out;
+}
+
+json::object Verdict(const health::Picture& picture) {
+  const health::Findings findings = health::Diagnose(picture);
+  json::array all;
+  for (const health::Finding& finding : findings) {
+    json::array mend;
+    for (const health::Remedy& remedy : finding.mend)
+      mend.push_back(json::object{{"text", remedy.text}, {"command", remedy.command}});
+    all.push_back(json::object{{"severity", SeverityName(finding.severity)},
+                               {"check", CheckName(finding.check)},
+                               {"member", finding.member},
+                               {"what", finding.what},
+                               {"mend", std::move(mend)}});
+  }
+  return {{"verdict", VerdictOf(findings)}, {"summary", picture.Summary()}, {"findings", std::move(all)}};
 }
 
 json::array Alarms(const coord::Machine& machine) {
@@ -60,20 +76,18 @@ json::value Transactions(RecoveryReport& recovery) {
 }
 
 json::object Seconds(Meter& meter, std::uint64_t now_ns) {
-  json::array writes;
-  json::array reads;
-  json::array half;
-  json::array slowest;
-  for (const Meter::Second& second : meter.Seconds(now_ns)) {
-    writes.emplace_back(second.writes.count);
-    reads.emplace_back(second.reads.count);
-    half.emplace_back(second.writes.p50_us);
-    slowest.emplace_back(second.writes.p99_us);
-  }
-  return {{"writes", std::move(writes)},
-          {"reads", std::move(reads)},
-          {"write_p50_us", std::move(half)},
-          {"write_p99_us", std::move(slowest)}};
+  const auto line = [&](auto of) {
+    json::array values;
+    for (const Meter::Second& second : meter.Seconds(now_ns)) values.emplace_back(of(second));
+    return values;
+  };
+  return {{"writes", line([](const auto& second) { return second.writes.count; })},
+          {"reads", line([](const auto& second) { return second.reads.count; })},
+          {"write_p50_us", line([](const auto& second) { return second.writes.p50_us; })},
+          {"write_p99_us", line([](const auto& second) { return second.writes.p99_us; })},
+          {"read_p50_us", line([](const auto& second) { return second.reads.p50_us; })},
+          {"read_p99_us", line([](const auto& second) { return second.reads.p99_us; })},
+          {"watches", line([](const auto& second) { return second.watches; })}};
 }
 
 }  // namespace
@@ -81,6 +95,7 @@ json::object Seconds(Meter& meter, std::uint64_t now_ns) {
 std::string StatusJson(const StatusSources& sources, const Reactors& reactors, std::uint64_t now_ns) {
   const coord::ClusterView view = sources.backend.cluster();
   coord::Machine& machine = sources.backend.machine();
+  const std::vector<health::Vitals> vitals = sources.pulse.All();
   const json::object status{
       {"name", sources.config.name},
       {"feature_level", machine.feature_level()},
@@ -93,7 +108,7 @@ std::string StatusJson(const StatusSources& sources, const Reactors& reactors, s
       {"applied_index", view.applied.value},
       {"revision", machine.revision()},
       {"compact_revision", machine.compact_revision()},
-      {"keys", machine.stats().keyspace.keys},
+      {"keys", machine.stats().keyspace.live_keys},
       {"size_bytes", machine.size_bytes()},
       {"size_in_use_bytes", machine.size_in_use_bytes()},
       {"watches", machine.watches().size()},
@@ -101,7 +116,8 @@ std::string StatusJson(const StatusSources& sources, const Reactors& reactors, s
       {"connections", reactors.Total().connections_open},
       {"resident_bytes", ResidentBytes()},
       {"uptime_seconds", (now_ns - sources.began_ns) / 1'000'000'000},
-      {"members", Members(sources)},
+      {"members", Members(sources, vitals.front())},
+      {"health", Verdict(health::Picture(vitals))},
       {"alarms", Alarms(machine)},
       {"transactions", Transactions(sources.recovery)},
       {"seconds", Seconds(sources.meter, now_ns)},

@@ -4,13 +4,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <set>
 #include <string>
 
 #include "host/group_backend.h"
 #include "server/config/config.h"
 #include "server/databases/recovery_report.h"
+#include "server/health/pulse.h"
 #include "server/metrics/meter.h"
 #include "server/reactors/reactors.h"
 
@@ -20,7 +19,7 @@ struct StatusSources {
   const ServeConfig& config;
   host::GroupBackend& backend;
   Meter& meter;
-  std::function<std::set<ReplicaId>()> linked;  // peers that can be reached now
+  const health::Pulse& pulse;
   RecoveryReport& recovery;
   std::uint64_t began_ns = 0;  // monotonic, of the process
 };

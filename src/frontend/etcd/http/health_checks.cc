@@ -54,6 +54,8 @@ bool HealthChecks::Handle(std::string_view path, std::string_view query,
   };
   if (std::find(checks.begin(), checks.end(), kLinearizableRead) == checks.end()) {
     report({});
+  } else if (!wiring_.backend.cluster().leader) {
+    report(Status::Unavailable("etcdserver: no leader"));  // a probe would give up before the barrier does
   } else {
     wiring_.backend.ReadBarrier({}, report);  // first: what the others look at is as new as it says
   }

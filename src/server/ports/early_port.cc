@@ -1,0 +1,47 @@
+#include "server/ports/early_port.h"
+
+#include <vector>
+
+#include "net/listener.h"
+#include "net/reactor.h"
+
+namespace quorate::server {
+namespace {
+
+// A start that is over sooner opens its ports once, and cuts nobody's connection.
+constexpr std::uint64_t kLongStartNs = 500'000'000;
+constexpr std::size_t kProbesAtOnce = 16;
+
+}  // namespace
+
+EarlyPort::EarlyPort(const ServeConfig& config) {
+  std::vector<HostPort> addresses;
+  if (config.listen_admin.port != 0) addresses.push_back(config.listen_admin);
+  for (const ClientAddress& address : config.listen_metrics) {
+    if (!address.tls) addresses.push_back(address.at);
+  }
+  thread_ = std::thread([this, addresses] {
+    net::Reactor reactor(executor_.context());
+    net::ServerLimits limits;
+    limits.max_connections = kProbesAtOnce;
+    net::Listener listener(reactor, limits, nullptr, &front_);
+    executor_.After(kLongStartNs, [&] {
+      for (const HostPort& address : addresses) {
+        if (!listener.Bind(address.host, address.port, nullptr).ok()) return;
+      }
+      listener.Accept();
+    });
+    executor_.Run();
+  });
+}
+
+EarlyPort::~EarlyPort() {
+  executor_.Post([this] { executor_.Stop(); });
+  thread_.join();
+}
+
+void EarlyPort::Say(const std::string& what) {
+  executor_.Post([this, what] { front_.Say(what); });
+}
+
+}  // namespace quorate::server
