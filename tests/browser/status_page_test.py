@@ -13,8 +13,8 @@ import sys
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
-from chromium import Page
-from cluster import QUORATE, Cluster, run, wait_for
+from chromium import Page  # noqa: E402
+from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
 
 SHOTS = pathlib.Path(sys.argv.pop(2)) if sys.argv[1:2] == ["--screenshots"] else None
 sys.argv[1:] = [argument for argument in sys.argv[1:] if argument != "--screenshots"]
@@ -44,6 +44,66 @@ def put(cluster, *arguments):
     subprocess.run([QUORATE, "kv", "put", "--endpoints", cluster.endpoints, *arguments], check=True, stdout=subprocess.DEVNULL)
 
 
+def it_opens_with_the_verdict_and_the_members(page, cluster, asked):
+    def all_are_told_of():
+        leader = cluster.leader()
+        wanted = [[m.name, "leader" if m is leader else "follower", "none", "this one" if m is asked else "just now", True, "0 % of 2.0 GiB"]
+                  for m in cluster.members]
+        rows = [[*row[:4], " free" in row[4], row[5]] for row in cells(page, "members")]
+        return rows == wanted and f": {leader.name} leads, 3 of 3 members are up" in shown(page, "state")
+    wait_for("role, lag, contact, disk and quota of all", all_are_told_of)
+    titles = page.run("Array.from(document.querySelectorAll('h2'), title => title.textContent)")
+    assert titles[0].startswith(("Well: ", "Warning: ", "Critical: ")), titles  # this machine's disk may be slow
+    assert titles[1:6] == ["Members", "Requests a second writes linearizable reads", "Watches", "Write latency, ms p50 p99",
+                           "Read latency, ms p50 p99"], titles
+
+
+def it_counts_watches_and_keys_that_exist(page, member):
+    gateway(member, "/v3/kv/deleterange", key="/wA=")
+    there = gateway(member, "/v3/kv/range", key="AA==", range_end="AA==", count_only=True)["count"]
+    with urllib.request.urlopen(f"http://{member.etcd}/v3/watch", b'{"create_request": {"key": "YQ=="}}'):
+        wait_for("the watch in its plot", lambda: page.run("document.getElementById('watches').ariaLabel").startswith("watches: last 1,"))
+    assert f"keys\n{there}\n" in shown(page, "tiles"), shown(page, "tiles")
+
+
+def press(page, key, code, text=""):
+    for kind in ("keyDown", "keyUp"):
+        page.call("Input.dispatchKeyEvent", type=kind, key=key, windowsVirtualKeyCode=code, text=text)
+    return page.run("document.activeElement.ariaLabel || document.activeElement.textContent")
+
+
+def read_aloud(page):
+    """(role, name) of what a screen reader is given."""
+    nodes = page.call("Accessibility.getFullAXTree")["nodes"]
+    return [(node["role"]["value"], node.get("name", {}).get("value", "")) for node in nodes if not node["ignored"]]
+
+
+def it_works_without_mouse_and_screen(page):
+    assert press(page, "Tab", 9) == "Pause updates"
+    assert [press(page, "Enter", 13, "\r") for _ in range(2)] == ["Resume updates", "Pause updates"]
+    assert press(page, "Tab", 9) == "prefix"
+    page.call("Input.insertText", text="leased/")
+    press(page, "Enter", 13, "\r")
+    wait_for("the keys that were typed for", lambda: [row[0] for row in cells(page, "keys")] == ["leased/key"])
+    assert [press(page, "Tab", 9) for _ in range(4)] == ["Show", "user", "password", "Log in"]
+    page.run("document.activeElement.blur(); scrollTo(0, 0)")
+    spoken = read_aloud(page)
+    assert all(name for role, name in spoken if role in ("button", "textbox", "table", "heading")), spoken
+    assert sum(role in ("image", "img") and "at most" in name for role, name in spoken) == 4, "each plot says its figures"
+    assert page.run("document.getElementById('state').closest('[role=status]') !== null"), "a new verdict is announced"
+    assert page.run("{ const state = document.getElementById('state'); verdict(status.health); const said = state.firstChild;"
+                    "verdict(status.health); said === state.firstChild }"), "and the same is not"
+
+
+def it_fits_a_telephone(page, name):
+    page.call("Emulation.setDeviceMetricsOverride", width=360, height=2000, deviceScaleFactor=1, mobile=True)
+    page.settle()
+    assert page.run("document.documentElement.scrollWidth") <= 360, "it scrolls sideways"
+    assert {("table", "Members"), ("columnheader", "last contact"), ("rowheader", "n2")} <= set(read_aloud(page))
+    shot(page, name)
+    page.call("Emulation.setDeviceMetricsOverride", width=1250, height=1500, deviceScaleFactor=1, mobile=False)
+
+
 def the_page_tells_of_members_traffic_keys_and_leases():
     with Cluster(3) as cluster:
         leader = cluster.leader()
@@ -62,13 +122,10 @@ def the_page_tells_of_members_traffic_keys_and_leases():
         page = Page(f"http://{leader.admin}/", width=1250, height=1500)
         wait_for("the page to have heard of its member", lambda: shown(page, "name") == leader.name)
         wait_for("all members to be shown", lambda: len(cells(page, "members")) == 3)
-        assert f"led by {leader.name}" == shown(page, "state"), shown(page, "state")
-        rows = {row[0]: row for row in cells(page, "members")}
-        assert rows[leader.name][2:4] == ["leader", "this one"], rows
-        assert all(row[2:4] == ["voter", "yes"] for name, row in rows.items() if name != leader.name), rows
+        it_opens_with_the_verdict_and_the_members(page, cluster, leader)
         most = page.run("Math.max(...status.seconds.writes)")
         assert most > 10, "the load does not show"
-        lines = page.run("Array.from(document.querySelectorAll('#rate polyline'), line => line.getAttribute('points').split(' ').length)")
+        lines = page.run("Array.from(document.querySelectorAll('#rate path'), line => line.getAttribute('d').split('L').length)")
         assert len(lines) == 2 and lines[0] >= 3, lines
         # The keyspace, page by page; bytes that are no text in hexadecimal, markup as it is.
         wait_for("the first keys", lambda: len(cells(page, "keys")) == 100)
@@ -89,14 +146,25 @@ def the_page_tells_of_members_traffic_keys_and_leases():
         put(cluster, "quorate/dtx/recovering", "by=n2\ndatabase=orders prepared=3 oldest=1000 for-people=2 missing=4 why=<b>down</b>\n")
         wait_for("what recovery reports", lambda: cells(page, "databases") == [["orders", "3", "2", "4", "<b>down</b>"]])
         assert "the oldest in doubt" in shown(page, "dtx-state")
+        wait_for("the verdict to know of it", lambda: "quorate dtx ls" in shown(page, "findings"))
+        it_counts_watches_and_keys_that_exist(page, leader)
+        it_works_without_mouse_and_screen(page)
         shot(page, "status")
+        it_fits_a_telephone(page, "telephone")
         for stream in streams:
             stream.close()
         assert page.errors == [], page.errors
         # A member that dies is told apart, on another's page.
-        dead = next(member for member in cluster.members if member is not leader)
+        dead, third = (member for member in cluster.members if member is not leader)
         dead.kill()
-        wait_for("the dead member", lambda: {row[0]: row[3] for row in cells(page, "members")}[dead.name] == "no")
+        wait_for("the dead member", lambda: {row[0]: row[1] for row in cells(page, "members")}[dead.name] == "not reached")
+        wait_for("a warning", lambda: shown(page, "state").startswith("Warning: ") and f"member replace {dead.name}" in shown(page, "findings"))
+        third.kill()
+        wait_for("the way out", lambda: f"quorate recover --data-dir {leader.data_dir}" in shown(page, "findings"))
+        assert shown(page, "state").startswith("Critical: nobody leads, 1 of 3"), shown(page, "state")
+        page.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark"}])
+        shot(page, "no-quorum")
+        it_fits_a_telephone(page, "no-quorum-telephone")
         leader.kill()
         wait_for("the page to say that nobody answers", lambda: "does not answer" in shown(page, "state"))
         page.close()

@@ -29,7 +29,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process
 from cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run  # noqa: E402
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-READS = re.compile(r"(quorate|etcdctl) (get|status|member list|endpoint|alarm list)\b|curl |grep ")
+READS = re.compile(r"(quorate|etcdctl) (get|doctor|status|member list|endpoint|alarm list)\b|curl |grep ")
 
 
 def blocks(page, language):

@@ -1,0 +1,252 @@
+#!/usr/bin/env python3
+"""Broken clusters of real members, and what `quorate doctor`, the probes, the log and a failed command say of them.
+
+    tests/process/doctor_test.py [--slow] [case...]     --slow: the cases that wait for a member's patience to end
+
+QUORATE_SHOW=1 prints what the doctor says.
+"""
+import errno
+import json
+import os
+import pathlib
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import unittest.mock
+import urllib.error
+import urllib.request
+
+from certificates import Ca
+from cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from failing_calls import Faults, put
+
+OF_THIS_MACHINE = ("--ignore", "slow-disk,room,descriptors")  # which may be true of the one that tests
+
+
+def quorate(endpoints, *arguments):
+    where = ["--endpoints", endpoints] if endpoints else []
+    return subprocess.run([QUORATE, *map(str, arguments), *where], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+
+
+def does(endpoints, *arguments):
+    """Again if an election falls into it; the first try may have worked then."""
+    def done():
+        tried = quorate(endpoints, *arguments)
+        return tried.returncode == 0 or any(words in tried.stderr for words in ("already", "has been compacted", "user name is empty"))
+    wait_for(arguments, done)
+
+
+def finds(severity, check, words, endpoints, *flags):
+    """Waits for such a finding; the commands that mend it."""
+    def look():
+        done = quorate(endpoints, "doctor", "--json", *flags)
+        said = json.loads(done.stdout)
+        assert done.returncode == ["well", "warning", "critical"].index(said["verdict"]), done
+        for finding in said["findings"]:
+            if (finding["severity"], finding["check"]) == (severity, check) and words in finding["what"]:
+                return finding
+        raise ValueError(said)
+    finding = wait_for(f"{check}: {words}", look)
+    if os.environ.get("QUORATE_SHOW"):
+        print(quorate(endpoints, "doctor", *flags).stdout)
+    return [step["command"] for step in finding["mend"] if step["command"]]
+
+
+def is_well(endpoints, *flags):
+    def look():
+        done = quorate(endpoints, "doctor", *OF_THIS_MACHINE, *flags)
+        if done.returncode != 0 or not done.stdout.startswith("well: ") or done.stdout.count("\n") != 1:
+            raise ValueError(done)
+        return True
+    wait_for("one line", look)
+
+
+def get(address, path):
+    try:
+        with urllib.request.urlopen(f"http://{address}{path}", timeout=PATIENCE_SECONDS) as answer:
+            return answer.status, answer.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+
+
+def lives(member):
+    return get(member.admin, "/livez") == (200, "ok\n")
+
+
+def a_dead_majority_is_named_with_the_way_out():
+    with Cluster(3, start=False) as cluster:
+        for member in cluster.members:
+            while int(member.peer.split(":")[1]) != int(member.etcd.split(":")[1]) + 1:  # as 2380 and 2379
+                member.etcd, member.peer = (f"127.0.0.1:{port}" for port in free_ports(2))
+        for member in cluster.members:
+            member.start()
+        n1, n2, n3 = cluster.members
+        is_well(n1.etcd)
+        assert quorate(n1.etcd, "doctor", "--ignore", "nonsense").returncode == 2
+        n3.kill()
+        assert "quorate member replace n3" in finds("warning", "member-down", "one more loss", n1.etcd)
+        finds("warning", "directory", "n3 does not run", None, "--data-dir", n3.data_dir)
+        n2.kill()
+        recover = [f"quorate recover --data-dir {n1.data_dir}"]
+        assert finds("critical", "quorum", "1 of 3 voters is up", cluster.endpoints) == recover
+        wait_for("/readyz to say why not", lambda: "no leader" in get(n1.etcd, "/readyz")[1])
+        assert get(n1.etcd, "/readyz")[0] == 503 and lives(n1)
+        words = ("answers, but knows no leader", f"{n2.etcd} does not answer", " doctor` says")
+        wait_for("a put to say why it fails", lambda: all(
+            map(quorate(cluster.endpoints, "put", "a", "b", "--timeout", "300ms").stderr.__contains__, words)))
+        n1.kill()
+        assert finds("critical", "quorum", f"n2 ({n2.peer}", None, "--data-dir", n1.data_dir) == recover
+        shutil.rmtree(n3.data_dir / "wal")
+        finds("critical", "directory", "is damaged", n3.etcd, "--data-dir", n3.data_dir)
+        finds("critical", "directory", "no member's data", n3.etcd, "--data-dir", cluster.directory / "typo")
+        assert not (cluster.directory / "typo").exists()
+
+
+def a_full_disk_and_a_full_quota_are_told_apart():
+    with Cluster(1, start=False, flags=("--quota-backend-bytes", "1MiB")) as cluster:
+        member, faults = cluster.members[0], Faults()
+        member.open_files_max = 1000
+        faults.start(member)
+        cluster.wait_healthy()
+        finds("warning", "descriptors", "may open 1000 files", member.etcd)
+        faults.fail("write", errno.ENOSPC, "/wal/")
+        wait_for("a refusal", lambda: "disk is full" in quorate(member.etcd, "put", "a", "b", "--timeout", "300ms").stderr)
+        assert finds("critical", "disk-full", "refuses writes", member.etcd) == [f"df -h {member.data_dir}"] and lives(member)
+        faults.heal()
+        wait_for("the quota", lambda: "space exceeded" in put(member, "key", "x" * 100_000))
+        finds("warning", "compaction", "nothing was ever compacted", member.etcd)
+        assert lives(member)
+        for command in finds("critical", "alarm", "NOSPACE", member.etcd):
+            does(member.etcd, *shlex.split(command)[1:])
+        is_well(member.etcd)
+        does(member.etcd, "put", "a", "b")
+
+
+def a_certificate_that_ended_is_found_though_tls_fails():
+    with Cluster(3, start=False) as cluster:
+        ca, n1 = Ca(cluster.directory / "tls", "ca"), cluster.members[0]
+        for member in cluster.members:
+            files = dict(zip(("cert-file", "key-file", "trusted-ca-file"), (*ca.issue(member.name, expired=True), ca.file)))
+            lines = [f'{peer}{flag} = "{file}"' for peer in ("", "peer-") for flag, file in files.items()]
+            lines += [f'data-dir = "{member.data_dir}"', f'listen-etcd = "{member.etcd}"', f'listen-admin = "{member.admin}"']
+            member.settings = cluster.directory / f"{member.name}.toml"
+            member.settings.write_text("\n".join(lines))
+            member.start("--config", str(member.settings))
+        certificate, key = ca.issue("operator")
+        tls = ("--cacert", ca.file, "--cert", certificate, "--key", key)
+        finds("critical", "unreachable", '"n1" ended on', n1.etcd, *tls)
+        assert "--cacert" in finds("critical", "unreachable", "TLS with it fails", n1.etcd)[0]
+        finds("critical", "certificate", f"--peer-cert-file of n1 ({ca.folder}/n1.pem) ended", None, "--config", n1.settings)
+        assert finds("critical", "quorum", "no quorum", n1.admin) == [], "no recovery for want of a certificate"
+        for member in cluster.members:
+            ca.issue(member.name)
+        finds("warning", "certificate", "n3.pem) ends in 47 h", n1.etcd, *tls)
+        is_well(n1.etcd, *tls, "--ignore", "certificate")
+        n1.kill()
+        ca.issue("n1", expired=True)
+        finds("critical", "certificate", "n1.pem) ended", n1.admin, "--config", n1.settings)
+
+
+def a_member_with_yesterdays_disk_lives_while_it_waits():
+    with Cluster(3) as cluster:
+        n1, n2, n3 = cluster.members
+        n3.kill(signal.SIGTERM)
+        shutil.copytree(n3.data_dir, cluster.directory / "yesterday")
+        n3.start()
+        n2.kill()
+        does(n1.etcd, "put", "today", "promised by n3")
+        n3.kill()
+        shutil.rmtree(n3.data_dir)
+        (cluster.directory / "yesterday").rename(n3.data_dir)
+        n3.start()
+        finds("warning", "replaced", "n3 came back with an older copy", n1.etcd)
+        finds("critical", "unreachable", "asks the cluster to be let in", n3.admin)
+        finds("critical", "directory", "is set aside", n3.admin, "--data-dir", n3.data_dir)
+        assert lives(n3) and get(n3.admin, "/readyz")[0] == 503
+        n2.start()
+        command, = finds("note", "replaced", "has joined anew", n1.etcd)
+        assert command == f"rm -r {n3.data_dir}/set-back-1"
+        shutil.rmtree(n3.data_dir / "set-back-1")
+        is_well(n1.etcd)
+
+
+def an_even_split_is_not_taken_for_a_loss():
+    with Cluster(2, proxies=True) as cluster:
+        n1, n2 = cluster.members
+        wait_for("n2's address", lambda: n2.etcd in quorate(n1.etcd, "member", "list").stdout)
+        finds("warning", "even-voters", "2 voters", n1.etcd)
+        for member, nowhere in zip(cluster.members, free_ports(2)):
+            member.proxy.target = f"127.0.0.1:{nowhere}"
+        wait_for("the link to stay cut", lambda: [member.proxy.cut() for member in cluster.members] and not n1.metric("quorate_has_leader"))
+        assert finds("critical", "split", "does not reach", n1.etcd) == []
+        for member in cluster.members:
+            member.proxy.target = member.peer
+        is_well(n1.etcd, "--ignore", "even-voters")
+
+
+def backups_are_remembered_and_users_keep_their_addresses():
+    with Cluster(3) as cluster:
+        n1, n2, _ = cluster.members
+        folder = cluster.directory / "my backups"
+        folder.mkdir()
+        assert shlex.split(finds("warning", "backup", "no backup in", n1.etcd, "--backups", folder)[0])[4] == str(folder)
+        does(n2.etcd, "snapshot", "save", folder / "quorate-20200102T030405Z.snap")
+        finds("warning", "backup", "days old", n1.etcd, "--backups", folder)
+        shutil.copy(folder / "quorate-20200102T030405Z.snap", folder / "fresh.snap")
+        is_well(n1.etcd, "--backups", folder)
+        wait_for("another member to know", lambda: json.loads(get(n1.admin, "/vitals")[1])[0]["backup_ms"])
+        n2.kill()
+        n2.start()
+        finds("warning", "backup", "the last backup was saved", n2.etcd, "--backup-age", "1s")
+        cluster.wait_healthy()
+        for command in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
+            does(n1.etcd, *command)
+        public = get(n1.etcd, "/vitals")[1]
+        assert "127.0.0.1" not in public and str(cluster.directory) not in public, public
+        is_well(n1.etcd)
+
+
+def a_wrong_clock_and_a_slow_disk_are_measured():
+    with Cluster(3, start=False) as cluster:
+        n1, n2, n3 = cluster.members
+        library, hangs = cluster.directory / "odd.so", cluster.directory / "hangs"
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).parent / "odd_machine.c"], check=True)
+        for member in cluster.members:
+            member.peer = member.peer.replace("127.0.0.1", "127.0.0.2")  # no trial
+        n1.start()
+        n2.start()
+        with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(library), ODD_MACHINE_HANGS=str(hangs)):
+            n3.start()
+        finds("warning", "clocks", "60 s apart: n3 ahead of n1 and n2", n1.etcd)
+        finds("warning", "one-place", "n1, n2 and n3 run on one machine", n1.etcd)
+        wait_for("some syncs", lambda: not put(n1, "a", "b") and n3.metric("quorate_log_syncs_total") > 10)
+        finds("warning", "slow-disk", "n3 is slow", n1.etcd)
+        hangs.touch()
+        put(n1, "a", "b")
+        finds("critical", "slow-disk", "n3 hangs", n1.etcd)
+        assert lives(n3)
+
+
+def frozen_members_are_missed_and_the_log_tells_of_their_return():
+    with Cluster(3) as cluster:
+        n1, *others = cluster.members
+        is_well(n1.etcd)
+        for member in others:
+            member.process.send_signal(signal.SIGSTOP)
+        finds("warning", "member-down", "connected, but says nothing", n1.etcd, "--timeout", "1s")
+        wait_for("the log", lambda: "no leader since" in n1.log_text() and "n2 and n3 do not answer" in n1.log_text())
+        for member in others:
+            member.process.send_signal(signal.SIGCONT)
+        wait_for("the recovery in the log", lambda: "without a leader" in n1.log_text())
+        is_well(n1.etcd)
+
+
+if __name__ == "__main__":
+    if "--slow" in sys.argv:
+        sys.argv.remove("--slow")
+        run([a_wrong_clock_and_a_slow_disk_are_measured, frozen_members_are_missed_and_the_log_tells_of_their_return])
+    run([a_dead_majority_is_named_with_the_way_out, a_full_disk_and_a_full_quota_are_told_apart, a_certificate_that_ended_is_found_though_tls_fails,
+         a_member_with_yesterdays_disk_lives_while_it_waits, an_even_split_is_not_taken_for_a_loss,
+         backups_are_remembered_and_users_keep_their_addresses])
