@@ -45,6 +45,8 @@ test: packages-build packages-test packages-databases packages-fuzz packages-che
 test-full: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
 	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full
 
+test-full: packages-kubernetes
+
 test-sanitize: packages-build packages-test
 	@tools/run-tests --sanitize
 

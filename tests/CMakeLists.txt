@@ -84,6 +84,7 @@ set_tests_properties(browser.trace_page browser.status_page browser.websocket PR
 
 add_subdirectory(crash_lab)
 add_subdirectory(packaging)
+add_subdirectory(kubernetes)
 add_test(NAME mutants.places COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/places_test.py)
 
 add_subdirectory(compat)

@@ -3,12 +3,14 @@
 #include <CLI/CLI.hpp>
 
 #include "cli/flag_kinds.h"
+#include "cli/kubernetes/command.h"
 
 namespace quorate::cli {
 
 void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) {
   AddServe(app, action);
   AddLocal(app, action);
+  AddKubernetes(app, action);
   AddKv(app, action, tail);
   AddShortKv(app, action, tail);
   AddLease(app, action);

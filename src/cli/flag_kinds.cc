@@ -33,7 +33,7 @@ constexpr Kind kKinds[] = {
      "--from-cacert --from-cert --from-key --from-user --from-password --new-user-password --config --consistency "
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
-     "--fence --force-write --who --owner PREFIX TICKET "
+     "--fence --force-write --who --owner --listen-probes --service-account PREFIX TICKET "
      "TYPE VALUE --databases --password-file --why --listen ID OUTCOME "}};
 
 // As CLI11 reads numbers. What it writes into is an integer if `whole`.

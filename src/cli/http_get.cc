@@ -78,10 +78,10 @@ bool ShakeHands(env::TlsSession& session) {
 }
 
 template <class Link>
-std::optional<std::string> Exchange(Link& link, std::string_view request) {
+Result<std::string> Exchange(Link& link, std::string_view request) {
   while (!request.empty()) {
     const auto sent = link.Write(request);
-    if (sent.bytes == 0 && !GoesOn(sent.state)) return std::nullopt;
+    if (sent.bytes == 0 && !GoesOn(sent.state)) return Status::Unavailable("the connection broke");
     request.remove_prefix(sent.bytes);
   }
   std::string answer;
@@ -91,23 +91,29 @@ std::optional<std::string> Exchange(Link& link, std::string_view request) {
     answer.append(buffer, got.bytes);
     if (got.bytes == 0 && !GoesOn(got.state)) break;
   }
-  return answer.empty() ? std::nullopt : std::optional(std::move(answer));
+  if (answer.empty()) return Status::Unavailable("no answer");
+  return answer;
 }
 
 }  // namespace
 
 std::optional<std::string> HttpGet(const client::Endpoint& endpoint, const std::string& path) {
-  Socket socket(endpoint);
-  if (!socket.connected()) return std::nullopt;
   const std::string host = endpoint.host.starts_with(env::kSocketFileScheme) ? "localhost" : endpoint.ToString();
   const std::string request = "GET " + path + " HTTP/1.1\r\nHost: " + host + "\r\nConnection: close\r\n\r\n";
+  Result<std::string> answer = HttpAsk(endpoint, request);
+  return answer.ok() ? std::optional(*std::move(answer)) : std::nullopt;
+}
+
+Result<std::string> HttpAsk(const client::Endpoint& endpoint, const std::string& request) {
+  Socket socket(endpoint);
+  if (!socket.connected()) return Status::Unavailable("cannot connect");
   if (endpoint.tls == nullptr) return Exchange(socket, request);
   env::TlsOptions options = endpoint.tls->options();
   options.http = false;  // it would agree on HTTP/2
   const Result<std::shared_ptr<env::TlsContext>> context = env::TlsContext::Open(std::move(options));
-  if (!context.ok()) return std::nullopt;
+  if (!context.ok()) return context.status();
   const std::unique_ptr<env::TlsSession> session = (*context)->Dial(socket, endpoint.host);
-  if (!ShakeHands(*session)) return std::nullopt;
+  if (!ShakeHands(*session)) return Status::Unavailable("no TLS with it: " + session->failure());
   return Exchange(*session, request);
 }
 

@@ -11,5 +11,7 @@ namespace quorate::cli {
 
 // Headers and body as they came, nothing when there was no answer within five seconds.
 std::optional<std::string> HttpGet(const client::Endpoint& endpoint, const std::string& path);
+// The same of any request, after which the server closes; or why there is no answer.
+Result<std::string> HttpAsk(const client::Endpoint& endpoint, const std::string& request);
 
 }  // namespace quorate::cli

@@ -160,6 +160,7 @@ class Node {
 
   // It was set back, and is to start again, as a newcomer.
   bool returns() const { return returns_; }
+  bool dismissed() const { return returns_ || leaving_; }
 
  private:
   void Fail(const Status& why) {
@@ -263,6 +264,7 @@ class Node {
   void Leave() {
     if (std::exchange(leaving_, true)) return;
     executor_.After(kLeaveAfterNs, [this] {
+      if (parts_.on_dismissed) return executor_.Stop();
       Fail(Status::FailedPrecondition("member " + config_.name + " was removed from the cluster. Its data directory " +
                                       config_.data_dir + " is of no use any more: delete it"));
     });
@@ -425,6 +427,7 @@ class Node {
     leader_report_->Look(now);
     reactors_->Look(now);
     leaders_.See(host_->group().status().leadership.leader.value_or(ReplicaId()));
+    if (parts_.on_chores) parts_.on_chores(*host_, Linked());
     peer_times_.Look(now, *transport_);
     set_back_->Tick(now);
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
@@ -581,6 +584,10 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
     Node node(config, parts);
     Status ended = node.Start();
     if (ended.ok()) ended = node.Run();
+    if (node.dismissed() && parts.on_dismissed) {
+      parts.on_dismissed();
+      return ended;
+    }
     if (!node.returns()) return ended;
   }
 }

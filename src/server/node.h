@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 
 #include "base/result.h"
 #include "server/config/config.h"
@@ -27,6 +28,9 @@ struct MachineOptions;
 namespace quorate::replica {
 struct GroupOptions;
 }
+namespace quorate::host {
+class GroupHost;
+}
 
 namespace quorate::server {
 
@@ -40,6 +44,10 @@ struct NodeParts {
   std::function<void(coord::MachineOptions*)> adjust_machine;
   std::function<void(replica::GroupOptions*)> adjust_group;
   std::function<void(int)> on_signal;  // the number of the one that ends it
+  // About every 100 ms while it serves, on the home thread.
+  std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked)> on_chores;
+  // It has ended because it was removed or set back. Who listens sees to its return: RunNode does not.
+  std::function<void()> on_dismissed;
 };
 
 // Opens the data directory, joins the cluster, serves until SIGTERM or SIGINT, and closes the log cleanly. A Status

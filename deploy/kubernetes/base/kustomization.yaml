@@ -1,0 +1,22 @@
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: quorate
+resources:
+  - record.yaml
+  - services.yaml
+  - members.yaml
+  - backup.yaml
+  - restore.yaml
+replicas:
+  - name: quorate
+    count: 3
+images:
+  - name: quorate
+    newName: quorate  # where you have pushed it
+    newTag: 0.3.0
+configMapGenerator:
+  - name: quorate-settings  # variables of docs/configure.md; a change restarts the pods in turn
+    literals:
+      - QUORATE_PROTOCOL=raft
+      - QUORATE_MEMORY=512MiB
+      - QUORATE_AUTO_COMPACTION_RETENTION=1h

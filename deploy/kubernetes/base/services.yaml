@@ -1,0 +1,25 @@
+# For clients: the members that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  selector: {app.kubernetes.io/name: quorate}
+  ports:
+    - {name: client, port: 2379, targetPort: client}
+---
+# A name for each pod.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate-peers
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true  # nobody is ready before most have found each other
+  selector: {app.kubernetes.io/name: quorate}
+  ports:
+    - {name: client, port: 2379, targetPort: client}
+    - {name: peer, port: 2380, targetPort: peer}
+    - {name: metrics, port: 2381, targetPort: metrics}

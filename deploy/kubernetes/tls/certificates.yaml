@@ -1,0 +1,58 @@
+# A CA for this cluster alone: whoever has a certificate of it is let in.
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: quorate-self-signed
+spec:
+  selfSigned: {}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: quorate-ca
+spec:
+  secretName: quorate-ca
+  isCA: true
+  commonName: quorate-ca
+  duration: 87600h
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}  # what it has signed stays good when it is renewed
+  issuerRef: {name: quorate-self-signed}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: quorate
+spec:
+  ca: {secretName: quorate-ca}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: quorate-member
+spec:
+  secretName: quorate-member
+  commonName: quorate-member
+  dnsNames:
+    - "*.quorate-peers.quorate.svc"
+    - "*.quorate-peers.quorate.svc.cluster.local"
+    - quorate
+    - quorate.quorate
+    - quorate.quorate.svc
+    - quorate.quorate.svc.cluster.local
+    - localhost
+  ipAddresses: [127.0.0.1]
+  usages: [digital signature, server auth, client auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  issuerRef: {name: quorate}
+---
+# For backups and `kubectl exec`. Give each application one like it: the common name is its user.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: quorate-root
+spec:
+  secretName: quorate-root
+  commonName: root
+  usages: [digital signature, client auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  issuerRef: {name: quorate}

@@ -1,0 +1,132 @@
+#include "cli/kubernetes/api_server.h"
+
+#include <charconv>
+#include <cstdlib>
+#include <fstream>
+#include <utility>
+
+#include "cli/http_get.h"
+#include "cli/json.h"
+#include "env/posix/tls_context.h"
+#include "frontend/json/scanner.h"
+
+namespace quorate::cli::kubernetes {
+namespace {
+
+using ObjectFields = std::map<std::string, std::string>;
+
+// Of a JSON object: texts without their quotes, other values as they stand. Empty if it is none.
+ObjectFields FieldsIn(std::string_view text) {
+  namespace json = frontend::json;
+  json::Document document{text, {}};
+  std::string error;
+  ObjectFields fields;
+  if (!json::ScanWhole(&document, &error) || document.nodes[0].kind != json::Kind::kObject) return fields;
+  for (std::size_t key = 1; key < document.nodes[0].next; key = document.nodes[key + 1].next) {
+    const json::Node& value = document.nodes[key + 1];
+    fields[json::Unescape(document.TextOf(document.nodes[key]))] = value.kind == json::Kind::kString
+                                                                       ? json::Unescape(document.TextOf(value))
+                                                                       : std::string(document.TextOf(value));
+  }
+  return fields;
+}
+
+// Kubernetes leaves a 0 out.
+int ReplicasIn(std::string_view object) {
+  const std::string digits = FieldsIn(object)["replicas"];
+  int replicas = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), replicas);
+  return replicas;
+}
+
+Result<std::string> WordInFile(const std::string& file) {
+  std::string word;
+  if (std::ifstream(file) >> word) return word;
+  return Status::FailedPrecondition("cannot read " + file + ": the pod needs its service account's token mounted");
+}
+
+}  // namespace
+
+Result<ApiServer> ApiServer::Open(const std::string& account, const PodNames& names) {
+  const char* const host = std::getenv("KUBERNETES_SERVICE_HOST");
+  const char* const port = std::getenv("KUBERNETES_SERVICE_PORT");
+  if (host == nullptr || port == nullptr) {
+    return Status::FailedPrecondition(
+        "KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set: this is the command of a pod. Elsewhere: "
+        "quorate serve");
+  }
+  const Result<env::HostPort> address = env::ParseHostPort(std::string("[") + host + "]:" + port);
+  if (!address.ok()) return Status::InvalidArgument("KUBERNETES_SERVICE_HOST: " + address.status().message());
+  const Result<std::string> space = WordInFile(account + "/namespace");
+  if (!space.ok()) return space.status();
+  env::TlsOptions options;
+  options.ca_file = account + "/ca.crt";
+  Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(std::move(options));
+  if (!tls.ok()) return tls.status();
+  ApiServer api;
+  api.endpoint_.host = address->host;
+  api.endpoint_.port = address->port;
+  api.endpoint_.tls = *std::move(tls);
+  api.names_ = names;
+  api.token_file_ = account + "/token";
+  api.scale_path_ = "/apis/apps/v1/namespaces/" + *space + "/statefulsets/" + names.set() + "/scale";
+  api.record_path_ = "/api/v1/namespaces/" + *space + "/configmaps/" + names.set() + "-cluster";
+  return api;
+}
+
+Result<std::string> ApiServer::Ask(const std::string& method, const std::string& path, const std::string& body) const {
+  const Result<std::string> token = WordInFile(token_file_);
+  if (!token.ok()) return token.status();
+  const std::string host = env::HostPort{endpoint_.host, endpoint_.port}.ToString();
+  // In 1.0 the answer comes without chunks.
+  std::string request = method + " " + path + " HTTP/1.0\r\nHost: " + host + "\r\nAuthorization: Bearer " + *token +
+                        "\r\nUser-Agent: quorate\r\nAccept: application/json\r\n";
+  if (!body.empty()) {
+    request += "Content-Type: application/merge-patch+json\r\nContent-Length: " + std::to_string(body.size()) + "\r\n";
+  }
+  const Result<std::string> answer = HttpAsk(endpoint_, request + "\r\n" + body);
+  const std::string who = "the API server at " + host;
+  if (!answer.ok()) return Status::Unavailable(who + ": " + answer.status().message());
+  const std::size_t gap = answer->find("\r\n\r\n");
+  if (gap == std::string::npos) return Status::Unavailable(who + ": half an answer");
+  const std::string code = answer->substr(answer->find(' ') + 1, 3);
+  std::string content = answer->substr(gap + 4);
+  ObjectFields fields = FieldsIn(content);
+  if (code != "200") {
+    return Status(code == "409" ? StatusCode::kAborted : StatusCode::kUnavailable,
+                  who + " refuses " + method + " " + path + ": " + JsonString(code + " " + fields["message"]));
+  }
+  // It must not pass for a record that is empty.
+  if (!fields.contains("metadata")) return Status::Unavailable(who + ": half an answer");
+  return content;
+}
+
+Result<Scale> ApiServer::ReadScale() const {
+  const Result<std::string> answer = Ask("GET", scale_path_);
+  if (!answer.ok()) return answer.status();
+  ObjectFields fields = FieldsIn(*answer);
+  return Scale{ReplicasIn(fields["spec"]), ReplicasIn(fields["status"])};
+}
+
+Result<Record> ApiServer::ReadRecord() const {
+  const Result<std::string> answer = Ask("GET", record_path_);
+  if (!answer.ok()) return answer.status();
+  ObjectFields fields = FieldsIn(*answer);
+  Result<Record> record = DecodeRecord(FieldsIn(fields["data"]), names_);
+  if (record.ok()) record->version = FieldsIn(fields["metadata"])["resourceVersion"];
+  return record;
+}
+
+Status ApiServer::Change(const Record& before, const Record& after) const {
+  if (before == after) return Status::Ok();
+  ObjectFields values;
+  for (const auto& [key, value] : EncodeRecord(before, names_)) values[key] = "null";
+  for (const auto& [key, value] : EncodeRecord(after, names_)) values[key] = JsonString(value);
+  std::string data;
+  for (const auto& [key, value] : values)
+    data.append(data.empty() ? "" : ",").append(JsonString(key)).append(":").append(value);
+  const std::string metadata = JsonObject().Add("resourceVersion", before.version).Line();
+  return Ask("PATCH", record_path_, R"({"metadata":)" + metadata + R"(,"data":{)" + data + "}}").status();
+}
+
+}  // namespace quorate::cli::kubernetes

@@ -1,0 +1,40 @@
+// ApiServer: the three requests that a pod makes of Kubernetes, with its service account.
+//
+// Made by command.cc. Thread rule: any thread; a call blocks until it is answered, or five seconds pass in silence.
+// Token and CA are read for each request, since the kubelet renews them.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "cli/kubernetes/pod_names.h"
+#include "cli/kubernetes/record.h"
+#include "client/endpoint.h"
+
+namespace quorate::cli::kubernetes {
+
+struct Scale {
+  int replicas = 0;  // that are wanted
+  int pods = 0;      // that there are
+};
+
+class ApiServer {
+ public:
+  // The one of KUBERNETES_SERVICE_HOST and _PORT; `account` is the folder with token, ca.crt and namespace. Asks
+  // nothing yet.
+  static Result<ApiServer> Open(const std::string& account, const PodNames& names);
+
+  Result<Scale> ReadScale() const;
+  Result<Record> ReadRecord() const;
+  // Writes what differs, if anything. ABORTED: somebody has written since `before` was read.
+  Status Change(const Record& before, const Record& after) const;
+
+ private:
+  Result<std::string> Ask(const std::string& method, const std::string& path, const std::string& body = {}) const;
+
+  client::Endpoint endpoint_;
+  PodNames names_;
+  std::string token_file_, scale_path_, record_path_;
+};
+
+}  // namespace quorate::cli::kubernetes

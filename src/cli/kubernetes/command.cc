@@ -1,0 +1,122 @@
+#include "cli/kubernetes/command.h"
+
+#include <CLI/CLI.hpp>
+#include <memory>
+#include <thread>
+#include <utility>
+
+#include "base/log.h"
+#include "cli/connection.h"
+#include "cli/kubernetes/arrival.h"
+#include "cli/kubernetes/steward.h"
+#include "cli/settings.h"
+
+namespace quorate::cli {
+namespace kubernetes {
+namespace {
+
+struct PodArguments {
+  std::string config_file;
+  std::string account = "/var/run/secrets/kubernetes.io/serviceaccount";
+  std::string listen_probes;
+  std::string backup;
+  std::optional<Revision> bump;
+};
+
+Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
+  Settings settings;
+  RETURN_IF_ERROR(FillSettings(arguments.config_file, &settings));
+  for (const char* flag : {"initial-cluster", "initial-cluster-state", "join"}) {
+    if (!settings.origins.contains(flag)) continue;
+    return Status::InvalidArgument(settings.origins.at(flag) + ": the pods find each other by themselves; leave " +
+                                   flag + " out");
+  }
+  settings.flags.join = "true";  // who it is comes from the volume alone
+  Result<server::ServeConfig> config = server::Validate(settings.flags);
+  if (!config.ok() || arguments.listen_probes.empty()) return config;
+  const Result<env::HostPort> probes = env::ParseHostPort(arguments.listen_probes);
+  if (!probes.ok()) return Status::InvalidArgument("--listen-probes: " + probes.status().message());
+  config->listen_metrics = {{*probes, false}};
+  return config;
+}
+
+Status OpenPod(const PodArguments& arguments, Pod* pod) {
+  Result<server::ServeConfig> config = PodConfig(arguments);
+  if (!config.ok()) return config.status();
+  Result<PodNames> names = PodNames::Of(config->name, config->advertise_peer);
+  if (!names.ok()) return names.status();
+  Result<ApiServer> api = ApiServer::Open(arguments.account, *names);
+  if (!api.ok()) return api.status();
+  pod->config = *std::move(config);
+  pod->names = *std::move(names);
+  pod->api = *std::move(api);
+  return SetUpLog(pod->config.log);
+}
+
+// One member after another, as long as the pod lives.
+Status ServeInPod(const PodArguments& arguments) {
+  Termination termination;
+  Pod pod;
+  RETURN_IF_ERROR(OpenPod(arguments, &pod));
+  RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
+  for (;;) {
+    RETURN_IF_ERROR(Arrive(pod, termination));
+    if (termination.asked()) return Status::Ok();
+    const Result<Owner> owner = pod.volume.OwnerOf(Volume::kMember);
+    if (!owner.ok()) return owner.status();
+    RunningMember member(pod);
+    Steward steward(pod, *owner, member, termination);
+    std::thread beside([&steward] { steward.Run(); });
+    Status ended = member.Run();
+    beside.join();
+    if (!member.dismissed() && !steward.outdated()) return ended;
+    LogInfo(pod.config.name + " has left the cluster");
+    if (member.dismissed()) RETURN_IF_ERROR(pod.volume.SetAside(Volume::kFormer));
+  }
+}
+
+Status RestoreInPod(const PodArguments& arguments) {
+  Pod pod;
+  RETURN_IF_ERROR(OpenPod(arguments, &pod));
+  return RestoreCluster(pod, arguments.backup, arguments.bump);
+}
+
+}  // namespace
+}  // namespace kubernetes
+
+void AddKubernetes(CLI::App& app, Action* action) {
+  auto arguments = std::make_shared<kubernetes::PodArguments>();
+  CLI::App* group = app.add_subcommand("kubernetes", "What the pods of deploy/kubernetes run.")->require_subcommand(1);
+  const auto add = [&](const std::string& name, const char* help, Status (*run)(const kubernetes::PodArguments&)) {
+    CLI::App* command = group->add_subcommand(name, help);
+    command->add_option("--config", arguments->config_file, "a TOML file with the flags of `quorate serve`")
+        ->envname("QUORATE_CONFIG");
+    command
+        ->add_option("--service-account", arguments->account,
+                     "the folder with token, ca.crt and namespace, if not the kubelet's")
+        ->envname("QUORATE_SERVICE_ACCOUNT");
+    command->footer(
+        "Settings are those of `quorate serve`, as variables or in the file.\n"
+        "QUORATE_NAME is the pod's name, QUORATE_ADVERTISE_PEER its address in the\n"
+        "headless service, QUORATE_DATA_DIR its volume.");
+    command->callback([=] {
+      *action = [=, words = "kubernetes " + name] {
+        const Status ended = run(*arguments);
+        return ended.ok() ? kExitGood : FailToRun(words, ended.message());
+      };
+    });
+    return command;
+  };
+  add("serve", "Run a pod's member: it founds, joins and leaves as `replicas` says.", kubernetes::ServeInPod)
+      ->add_option("--listen-probes", arguments->listen_probes,
+                   "HOST:PORT for /livez, /readyz and /metrics alone, in plain HTTP");
+  CLI::App* restore =
+      add("restore", "Begin the cluster anew from a backup, on pod 0's volume.", kubernetes::RestoreInPod);
+  restore->add_option("FILE", arguments->backup, "a snapshot, or a folder: its newest *.snap")->required();
+  restore
+      ->add_option("--bump-revision", arguments->bump,
+                   "by how much the revision is raised; a thousand million unless set")
+      ->envname("QUORATE_BUMP_REVISION");
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,10 @@
+// `quorate kubernetes`: the commands of the pods in deploy/kubernetes (docs/kubernetes.md). Called by cli/commands.cc.
+#pragma once
+
+#include "cli/commands.h"
+
+namespace quorate::cli {
+
+void AddKubernetes(CLI::App& app, Action* action);
+
+}  // namespace quorate::cli

@@ -1,0 +1,39 @@
+#include "cli/kubernetes/pod.h"
+
+#include <csignal>
+
+#include "base/log.h"
+
+namespace quorate::cli::kubernetes {
+namespace {
+
+sigset_t OnlySigterm() {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGTERM);
+  return set;
+}
+
+}  // namespace
+
+Termination::Termination() {
+  const sigset_t set = OnlySigterm();
+  pthread_sigmask(SIG_BLOCK, &set, nullptr);
+}
+
+void Termination::Pause(std::chrono::milliseconds time) {
+  const sigset_t set = OnlySigterm();
+  const timespec limit{time.count() / 1000, time.count() % 1000 * 1'000'000};
+  if (sigtimedwait(&set, nullptr, &limit) == SIGTERM) asked_ = true;
+}
+
+void Hindrance::Note(const Status& status) {
+  if (status.code() == StatusCode::kAborted) return;  // another pod wrote first
+  const auto now = std::chrono::steady_clock::now();
+  if (status.message() == said_ && now < again_) return;
+  said_ = status.message();
+  again_ = now + std::chrono::minutes(1);
+  if (!status.ok()) LogWarn(said_);
+}
+
+}  // namespace quorate::cli::kubernetes

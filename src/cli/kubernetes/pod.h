@@ -1,0 +1,45 @@
+// Pod: what the steps of `quorate kubernetes` share, and how they wait.
+//
+// Made by command.cc. Thread rule: the main thread, and the steward's while a member runs.
+#pragma once
+
+#include <chrono>
+#include <string>
+
+#include "cli/kubernetes/api_server.h"
+#include "cli/kubernetes/pod_names.h"
+#include "cli/kubernetes/volume.h"
+#include "server/config/config.h"
+
+namespace quorate::cli::kubernetes {
+
+struct Pod {
+  server::ServeConfig config;
+  PodNames names;
+  ApiServer api;
+  Volume volume;
+};
+
+// SIGTERM, kept from the member: it may have to vote on its own removal first. Made before there are threads.
+class Termination {
+ public:
+  Termination();
+  // Sleeps so long, or until it comes.
+  void Pause(std::chrono::milliseconds time);
+  bool asked() const { return asked_; }
+
+ private:
+  bool asked_ = false;
+};
+
+// Logs why a loop does not get on: when the reason is another, and each minute.
+class Hindrance {
+ public:
+  void Note(const Status& status);
+
+ private:
+  std::string said_;
+  std::chrono::steady_clock::time_point again_;
+};
+
+}  // namespace quorate::cli::kubernetes

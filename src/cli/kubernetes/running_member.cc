@@ -1,0 +1,96 @@
+#include "cli/kubernetes/running_member.h"
+
+#include <csignal>
+#include <utility>
+
+#include "coord/auth/types.h"
+#include "coord/command.h"
+#include "host/group_host.h"
+#include "server/membership/join.h"
+
+namespace quorate::cli::kubernetes {
+namespace {
+
+Standing StandingOf(host::GroupHost& host, const std::set<ReplicaId>& linked) {
+  const coord::ClusterView view = host.backend().cluster();
+  const consensus::Membership& membership = host.group().membership();
+  Standing standing;
+  standing.has_leader = static_cast<bool>(view.leader);
+  standing.leads = view.leader == view.self && host.present().now() &&
+                   host.machine().feature_level() >= coord::kMembersLevel && !host.machine().members().empty();
+  standing.changing = !membership.outgoing.empty();
+  for (const server::Member& member : server::AddressesOf(host.backend().members()))
+    standing.members[member.id] = member.peer;
+  for (const ReplicaId id : host.machine().removed_members()) standing.removed.insert(id);
+  standing.voters = {membership.voters.begin(), membership.voters.end()};
+  standing.reached = linked;
+  standing.reached.insert(view.self);
+  return standing;
+}
+
+coord::CommandBody CommandFor(const MemberChange& change, const std::string& url) {
+  if (!change.comes) return coord::RemoveMember{change.goes};
+  if (!change.goes) return coord::AddMember{change.comes, {url}, false};
+  return coord::ReplaceMember{change.goes, change.comes, {url}};
+}
+
+}  // namespace
+
+Status RunningMember::Run() {
+  server::ServeConfig config = pod_.config;
+  config.data_dir = pod_.volume.Path(Volume::kMember);
+  server::NodeParts parts;
+  parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& linked) { OnChores(host, linked); };
+  parts.on_dismissed = [this] { dismissed_ = true; };
+  Status ended = server::RunNode(config, std::move(parts));
+  const std::lock_guard lock(mutex_);
+  ended_ = true;
+  news_.notify_all();
+  return ended;
+}
+
+void RunningMember::OnChores(host::GroupHost& host, const std::set<ReplicaId>& linked) {
+  std::unique_lock lock(mutex_);
+  if (std::exchange(stop_, false)) std::raise(SIGINT);  // from here, where the node is sure to listen
+  if (!standing_) standing_ = StandingOf(host, linked);
+  const std::optional<MemberChange> change = std::exchange(change_, std::nullopt);
+  lock.unlock();
+  news_.notify_all();
+  if (change) Submit(host, *change);
+}
+
+// Not through the backend: as etcd, it takes nobody in while anybody is away, so two lost volumes of five would wait
+// for each other.
+void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
+  coord::Command command{{}, CommandFor(change, server::PeerUrl(pod_.config, pod_.names.Peer(change.ordinal)))};
+  command.envelope.auth_revision = coord::kServerAuthRevision;
+  std::string encoded = coord::EncodeCommand(command, host.machine().feature_level());
+  host.group().Propose(std::move(encoded), 0, [this](const replica::ProposeResult& result) {
+    const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
+    const std::lock_guard lock(mutex_);
+    outcome_ = outcome != nullptr ? outcome->status : Status::Unavailable("no majority has answered");
+    news_.notify_all();
+  });
+}
+
+std::optional<Standing> RunningMember::Look() {
+  std::unique_lock lock(mutex_);
+  standing_.reset();
+  news_.wait(lock, [this] { return standing_ || ended_; });
+  return standing_;
+}
+
+Status RunningMember::Propose(const MemberChange& change) {
+  std::unique_lock lock(mutex_);
+  change_ = change;
+  outcome_.reset();
+  news_.wait(lock, [this] { return outcome_ || ended_; });
+  return outcome_.value_or(Status::Unavailable("this member has stopped"));
+}
+
+void RunningMember::Stop() {
+  const std::lock_guard lock(mutex_);
+  stop_ = true;
+}
+
+}  // namespace quorate::cli::kubernetes

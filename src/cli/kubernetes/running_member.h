@@ -1,0 +1,50 @@
+// RunningMember: the member of this pod, as another thread may see and ask it. So no wait for the API server holds up
+// the log.
+//
+// Thread rule: Run owns its caller, which becomes the home thread; the rest is for the steward's.
+#pragma once
+
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+#include <set>
+
+#include "base/result.h"
+#include "cli/kubernetes/pod.h"
+#include "cli/kubernetes/resizing.h"
+#include "server/node.h"
+
+namespace quorate::cli::kubernetes {
+
+class RunningMember {
+ public:
+  explicit RunningMember(const Pod& pod) : pod_(pod) {}
+
+  // As server::RunNode.
+  Status Run();
+  // After Run: it was removed, or set back.
+  bool dismissed() const { return dismissed_; }
+
+  // Waits for the member's next chores. Nothing: it has ended.
+  std::optional<Standing> Look();
+  // Waits until it is decided or refused.
+  Status Propose(const MemberChange& change);
+  // It hands its leadership over, and Run returns.
+  void Stop();
+
+ private:
+  void OnChores(host::GroupHost& host, const std::set<ReplicaId>& linked);
+  void Submit(host::GroupHost& host, const MemberChange& change);
+
+  const Pod& pod_;
+  bool dismissed_ = false;
+  std::mutex mutex_;  // of all below
+  std::condition_variable news_;
+  std::optional<Standing> standing_;
+  std::optional<MemberChange> change_;
+  std::optional<Status> outcome_;
+  bool stop_ = false;
+  bool ended_ = false;
+};
+
+}  // namespace quorate::cli::kubernetes

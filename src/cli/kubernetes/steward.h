@@ -1,0 +1,43 @@
+// Steward: what a pod does beside its member. It keeps its entry in the record true and decides what SIGTERM means; the
+// leader's also changes the members as `replicas` and the record say (resizing.h).
+//
+// Made by command.cc for each run of a member. Thread rule: a thread of its own. It keeps nothing that the next
+// leader's would miss, and the member serves whether or not the API server answers.
+#pragma once
+
+#include <chrono>
+
+#include "base/result.h"
+#include "cli/kubernetes/pod.h"
+#include "cli/kubernetes/running_member.h"
+
+namespace quorate::cli::kubernetes {
+
+class Steward {
+ public:
+  Steward(const Pod& pod, Owner owner, RunningMember& member, Termination& termination)
+      : pod_(pod), owner_(owner), member_(member), termination_(termination) {}
+
+  // Until the member has ended, or was told to.
+  void Run();
+  // After Run: the record says that this member, or its cluster, is over.
+  bool outdated() const { return outdated_; }
+
+ private:
+  bool MayStop();
+  Status Tend(const Standing& standing);
+  Status Resize(const Standing& standing, const Record& record, int replicas);
+  Status CheckMajority(const Standing& standing, int replicas) const;
+
+  const Pod& pod_;
+  const Owner owner_;
+  RunningMember& member_;
+  Termination& termination_;
+  std::chrono::steady_clock::time_point due_;  // the next round
+  int unanswered_ = 0;                         // questions for `replicas` since SIGTERM
+  bool recorded_ = false;                      // the record was seen to know this member
+  bool leaving_ = false;
+  bool outdated_ = false;
+};
+
+}  // namespace quorate::cli::kubernetes

@@ -1,0 +1,8 @@
+# deploy/kubernetes at work. With Debian's Python, which reads YAML; skipped where the tests get no network of their own, or no Kubernetes.
+set(pods_test /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/pods_test.py)
+quorate_labelled_test(kubernetes.pods process raft ${pods_test} short)
+quorate_labelled_test(kubernetes.pods.paxos matrix paxos ${pods_test} mock)
+quorate_labelled_test(kubernetes.pods.zab matrix zab ${pods_test} mock)
+quorate_labelled_test(kubernetes.new matrix raft ${pods_test} 1.34)
+quorate_labelled_test(kubernetes.old matrix raft ${pods_test} 1.20)
+set_tests_properties(kubernetes.pods kubernetes.pods.paxos kubernetes.pods.zab kubernetes.new kubernetes.old PROPERTIES SKIP_RETURN_CODE 77)

@@ -1,0 +1,213 @@
+"""Plays kubelet, DNS and storage: a container is a process with a loopback address of its own, a volume a folder, a name a line of /etc/hosts."""
+import base64
+import contextlib
+import fcntl
+import itertools
+import os
+import pathlib
+import re
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import time
+import urllib.request
+
+from cluster import PATIENCE_SECONDS, PROTOCOL, QUORATE, Proxy, wait_for
+
+ADDRESSES = (f"127.1.{n // 250}.{n % 250 + 1}" for n in itertools.count())
+
+
+def isolate():
+    """Runs this program anew with a network, mounts and processes of its own, and without the machine's variables: it reaches no real Kubernetes."""
+    if os.environ.get("QUORATE_ISOLATED"):
+        set_flags, up = 0x8914, 1
+        with socket.socket() as any_socket:
+            fcntl.ioctl(any_socket, set_flags, struct.pack("16sH22x", b"lo", up))
+        return
+    unshare = ["unshare", *(["--map-root-user"] if os.geteuid() else []), "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    if subprocess.run([*unshare, "true"]).returncode != 0:
+        print("this machine gives no namespaces")
+        sys.exit(77)
+    kept = {name: value for name, value in os.environ.items() if name in ("PATH", "TMPDIR") or name.startswith("QUORATE_")}
+    os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**kept, "QUORATE_ISOLATED": "1"})
+
+
+class Pod:
+    def __init__(self, kubelet, manifest):
+        self.kubelet, self.manifest, self.spec = kubelet, manifest, manifest["spec"]
+        self.name, self.address = manifest["metadata"]["name"], next(ADDRESSES)
+        (self.container,) = self.spec["containers"]
+        self.process, self.ready, self.deleted, self.gone = None, False, False, False
+        self.mounts = {mount["mountPath"]: kubelet.folder_of(next(v for v in self.spec["volumes"] if v["name"] == mount["name"]))
+                       for mount in self.container["volumeMounts"] if not mount["mountPath"].endswith("/serviceaccount")}
+        self.variables = {}
+        for source in self.container.get("envFrom", []):
+            self.variables |= kubelet.plane.data("configmaps", source["configMapRef"]["name"]) | {"QUORATE_PROTOCOL": PROTOCOL}
+        for entry in self.container["env"]:
+            self.variables[entry["name"]] = self.expand(entry["value"]) if "value" in entry else self.look_up(entry["valueFrom"])
+        host, port = kubelet.way.address.split(":")
+        self.variables |= {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": port, "QUORATE_SERVICE_ACCOUNT": str(self.account())}
+
+    def account(self):
+        folder, plane = self.kubelet.folder / self.address, self.kubelet.plane
+        folder.mkdir()
+        if self.spec.get("automountServiceAccountToken", True):
+            for name, text in {"token": plane.token(self.spec["serviceAccountName"]), "ca.crt": plane.ca.file.read_text(),
+                               "namespace": "quorate"}.items():
+                (folder / name).write_text(text)
+        return folder
+
+    def look_up(self, source):
+        if secret := source.get("secretKeyRef"):
+            return base64.b64decode(self.kubelet.plane.data("secrets", secret["name"]).get(secret["key"], "")).decode()
+        return {"status.podIP": self.address, "metadata.name": self.name, "metadata.namespace": "quorate"}[source["fieldRef"]["fieldPath"]]
+
+    def expand(self, text):
+        """With the variables so far, and what stands for the pod's mounts and its localhost."""
+        for path, folder in self.mounts.items():
+            if text.startswith(path):
+                return str(folder) + text.removeprefix(path)
+        text = text.replace("127.0.0.1", self.address.replace("127.1.", "127.2.", 1))
+        return re.sub(r"\$\((\w+)\)", lambda name: self.variables[name[1]], text)
+
+    def command(self):
+        program, *words = self.container["command"]
+        assert program == "quorate"
+        return [QUORATE, *map(self.expand, words)]
+
+    def execute(self, *words):
+        """`quorate WORDS` in the pod, or the pod's own command."""
+        variables = {"QUORATE_ENDPOINTS": f"{self.name}.quorate-peers.quorate.svc:2379", **self.variables}
+        return subprocess.run([QUORATE, *words] if words else self.command(), env=variables, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+
+    def passes(self, probe):
+        get = self.container[probe]["httpGet"]
+        port = next(port["containerPort"] for port in self.container["ports"] if port["name"] == get["port"])
+        try:
+            with urllib.request.urlopen(f"http://{self.address}:{port}{get['path']}", timeout=self.container[probe].get("timeoutSeconds", 1)):
+                return True
+        except OSError:
+            return False
+
+    def live(self):
+        """Its container, again and again, until the pod is deleted."""
+        kubelet = self.kubelet
+        while not self.deleted:
+            time.sleep(0.1)
+            with kubelet.lock:
+                if self.name in kubelet.held or self.deleted:
+                    continue
+                with open(kubelet.folder / f"{self.name}.log", "ab") as log:
+                    self.process = subprocess.Popen(self.command(), env=self.variables, stdout=log, stderr=log)
+            self.watch()
+            if self.process.returncode not in (0, -9, -15):
+                kubelet.failures.append(self.name)
+            if self.spec.get("restartPolicy") == "Never":
+                kubelet.plane.report(self, "Failed" if self.process.returncode else "Succeeded")
+                while not self.deleted:
+                    time.sleep(0.1)
+        kubelet.plane.forget(self)
+        self.gone = True
+
+    def watch(self):
+        started = told = False
+        while True:
+            ended = self.process.poll() is not None
+            if self.deleted and not told:
+                told = True
+                self.process.terminate()
+            started = started or ("startupProbe" in self.container and self.passes("startupProbe"))
+            ready = started and not ended and not told and self.passes("readinessProbe")
+            if ready != self.ready:
+                self.ready = ready
+                self.kubelet.plane.report(self, "Running")
+            if ended:
+                return
+            time.sleep(0.1)
+
+
+class Kubelet:
+    def __init__(self, plane, folder):
+        self.plane, self.folder, self.lock = plane, pathlib.Path(folder), threading.Lock()
+        self.way = Proxy(plane.address)  # the pods' to the API server
+        self.known, self.held, self.failures, self.closed = {}, set(), [], False
+        self.hosts = self.folder / "hosts"
+        self.hosts.touch()
+        subprocess.run(["mount", "--bind", self.hosts, "/etc/hosts"], check=True)
+        self.thread = threading.Thread(target=self.run, daemon=True)
+        self.thread.start()
+
+    def run(self):
+        while not self.closed:
+            for manifest in self.plane.pods():
+                uid = manifest["metadata"]["uid"]
+                if uid not in self.known:
+                    self.known[uid] = Pod(self, manifest)
+                    self.name_pods()
+                    threading.Thread(target=self.known[uid].live, daemon=True).start()
+                self.known[uid].deleted = "deletionTimestamp" in manifest["metadata"]
+            self.name_pods()
+            time.sleep(0.2)
+
+    def name_pods(self):
+        lines = ["127.0.0.1 localhost"]
+        for service, pod in itertools.product(self.plane.of_kind("Service"), self.pods().values()):
+            name, spec = service["metadata"]["name"], service["spec"]
+            if spec["selector"].items() <= pod.manifest["metadata"]["labels"].items() and (pod.ready or spec.get("publishNotReadyAddresses")):
+                lines.append(f"{pod.address} " + (f"{pod.name}.{name}.quorate.svc" if pod.spec["subdomain"] == name else name))
+        with open(self.hosts, "r+") as hosts:  # never empty in between
+            hosts.write("\n".join(lines).ljust(2000, "\n"))
+
+    def folder_of(self, volume):
+        secret = volume.get("secret", {}).get("secretName")
+        folder = self.folder / (secret or volume["persistentVolumeClaim"]["claimName"])
+        if not folder.exists():
+            (folder / "lost+found").mkdir(parents=True)
+            for name, content in (self.plane.data("secrets", secret) if secret else {}).items():
+                (folder / name).write_bytes(base64.b64decode(content))
+        return folder
+
+    def pods(self):
+        return {pod.name: pod for pod in list(self.known.values()) if not pod.gone}
+
+    def job(self, name):
+        """A pod of that CronJob, for the caller to execute."""
+        (job,) = (job for job in self.plane.of_kind("CronJob") if job["metadata"]["name"] == name)
+        return Pod(self, {"metadata": {"name": name}, "spec": job["spec"]["jobTemplate"]["spec"]["template"]["spec"]})
+
+    def log(self, name):
+        return (self.folder / f"{name}.log").read_text()
+
+    def kill(self, *names):
+        with self.lock:
+            for pod in self.pods().values():
+                if pod.name in names and pod.process:
+                    pod.process.kill()
+                    pod.process.wait()
+
+    @contextlib.contextmanager
+    def down(self, *names):
+        """They get SIGKILL, and are not started meanwhile."""
+        self.held |= set(names)
+        self.kill(*names)
+        yield
+        self.held -= set(names)
+
+    @contextlib.contextmanager
+    def without_api_server(self):
+        self.way.target = "127.0.0.1:1"
+        self.way.cut()
+        yield
+        self.way.target = self.plane.address
+
+    def close(self):
+        self.closed = True
+        self.thread.join()
+        for pod in self.pods().values():
+            pod.deleted = True
+        self.kill(*self.pods())
+        wait_for("the pods to end", lambda: not self.pods())
+        self.way.close()
+        subprocess.run(["umount", "--lazy", "/etc/hosts"], check=True)
