@@ -348,8 +348,9 @@ def the_kubernetes_page_is_typed():
 
 
 SHORT = [the_manifests_name_the_image_of_this_version, members_follow_replicas_and_old_volumes_join_anew,
-         pods_come_back_as_they_were_and_an_empty_pod_0_joins, a_lost_majority_waits_and_is_restored_from_a_survivor]
-LONG = [*SHORT, pods_killed_while_they_join_and_leave_end_as_replicas_says, all_pods_at_once_are_killed_or_deleted,
+         pods_come_back_as_they_were_and_an_empty_pod_0_joins]
+LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
+        pods_killed_while_they_join_and_leave_end_as_replicas_says, all_pods_at_once_are_killed_or_deleted,
         who_leaves_waits_while_the_majority_needs_it, who_could_not_leave_is_removed_later_or_asked_back,
         two_lost_volumes_of_five_and_one_of_yesterday_are_replaced, a_lost_or_wrong_record_costs_no_data]
 REAL = [a_drain_takes_one_pod_and_the_role_allows_no_more, the_tls_overlay_takes_over_scales_and_backs_up_with_auth]
