@@ -49,6 +49,7 @@ test-full: packages-build packages-test packages-databases packages-fuzz package
 	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full
 
 test test-full: packages-monitoring
+test-full: packages-kubernetes
 
 test-sanitize: packages-build packages-test
 	@tools/run-tests --sanitize

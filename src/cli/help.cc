@@ -22,7 +22,7 @@ struct CommandGroup {
 };
 // What is in none stands under "More".
 constexpr CommandGroup kCommandGroups[] = {
-    {"Servers", " serve local "},
+    {"Servers", " serve local kubernetes "},
     {"Keys", " get put del txn watch compact kv dtx "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member move-leader alarm defrag "},
