@@ -19,6 +19,8 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddStatus(app, action);
   AddMember(app, action);
   AddSnapshot(app, action);
+  AddRecover(app, action);
+  AddUpgrade(app, action, tail);
   AddAlarm(app, action);
   AddMoveLeader(app, action);
   AddCompact(app, action);

@@ -44,6 +44,8 @@ void AddLicenses(CLI::App& app, Action* action);
 void AddStatus(CLI::App& app, Action* action);
 void AddMember(CLI::App& app, Action* action);
 void AddSnapshot(CLI::App& app, Action* action);
+void AddRecover(CLI::App& app, Action* action);
+void AddUpgrade(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddAlarm(CLI::App& app, Action* action);
 void AddAuth(CLI::App& app, Action* action);
 void AddUser(CLI::App& app, Action* action);

@@ -22,18 +22,18 @@ struct Kind {
 constexpr Kind kKinds[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
-     "--verify-wait --fault-at --ttl --wait --hold TTL "},
+     "--verify-wait --fault-at --ttl --wait --hold --every TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes "},
     {FlagKind::kList, " --endpoints --to --peer --pids ENDPOINT DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
-     "--to-revision --watches --writers --attempt --places --ticket --clients --locks REVISION TOKEN "},
+     "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep REVISION TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
      "--from-cacert --from-cert --from-key --from-user --from-password --new-user-password --config --consistency "
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
-     "--fence --force-write --who --owner PREFIX TICKET "
+     "--fence --force-write --who --owner --scratch PREFIX TICKET "
      "TYPE VALUE --databases --password-file --why --listen ID OUTCOME "}};
 
 // As CLI11 reads numbers. What it writes into is an integer if `whole`.

@@ -22,12 +22,9 @@ struct CommandGroup {
 };
 // What is in none stands under "More".
 constexpr CommandGroup kCommandGroups[] = {
-    {"Servers", " serve local "},
-    {"Keys", " get put del txn watch compact kv dtx "},
-    {"Coordination", " locks lock elect lease "},
-    {"Cluster", " status endpoint member move-leader alarm defrag "},
-    {"Data", " snapshot import make-mirror "},
-    {"Users", " auth user role "},
+    {"Servers", " serve local upgrade recover "}, {"Keys", " get put del txn watch compact kv dtx "},
+    {"Coordination", " locks lock elect lease "}, {"Cluster", " status endpoint member move-leader alarm defrag "},
+    {"Data", " snapshot import make-mirror "},    {"Users", " auth user role "},
     {"Measure and test", " check bench sim "},
 };
 

@@ -15,6 +15,7 @@
 #include "cli/connection.h"
 #include "cli/json.h"
 #include "cli/output.h"
+#include "cli/start_command.h"
 #include "cli/table.h"
 #include "cli/typed.h"
 
@@ -72,14 +73,19 @@ Result<std::uint64_t> FindMember(client::EtcdClient& client, const std::string& 
                           ": see quorate member list. One that has never started has no name yet, only its id");
 }
 
-// Of a member that has started at least once.
-Result<std::string> NameOf(client::EtcdClient& client, std::uint64_t id) {
+// What was not said of the new member is as the old one has it.
+Status Inherit(client::EtcdClient& client, std::uint64_t id, MemberArguments* arguments) {
   const Result<etcdserverpb::MemberListResponse> members = AskMembers(client);
   if (!members.ok()) return members.status();
   for (const etcdserverpb::Member& member : members->members()) {
-    if (member.id() == id && !member.name().empty()) return member.name();
+    if (member.id() != id) continue;
+    if (arguments->peer.empty()) arguments->peer = Join(member.peerurls());
+    if (arguments->name.empty()) arguments->name = member.name();
+    if (!arguments->name.empty()) return Status::Ok();
+    return Status::FailedPrecondition("member " + Hex(id) +
+                                      " has never started and has no name: say the new one's name");
   }
-  return Status::FailedPrecondition("member " + Hex(id) + " has never started and has no name: say the new one's name");
+  return Status::NotFound("etcdserver: member not found");
 }
 
 // What to run on the new member's machine.
@@ -93,8 +99,8 @@ std::string ServeCommand(const etcdserverpb::MemberAddResponse& response, const 
   }
   std::string_view peer = response.member().peerurls_size() > 0 ? std::string_view(response.member().peerurls(0)) : "";
   if (const std::size_t scheme = peer.find("://"); scheme != std::string_view::npos) peer.remove_prefix(scheme + 3);
-  return "quorate serve --join --name " + name + " --listen-peer " + std::string(peer) + " --initial-cluster " +
-         others + " --data-dir DIR --listen-etcd HOST:PORT";
+  return "quorate serve --join --name " + PastedWord(name) + " --listen-peer " + PastedWord(peer) +
+         " --initial-cluster " + PastedWord(others) + " --data-dir DIR --listen-etcd HOST:PORT";
 }
 
 int PrintAdded(const MemberArguments& arguments, const etcdserverpb::MemberAddResponse& response, const char* done) {
@@ -143,7 +149,7 @@ std::string_view Advice(const Status& status) {
       {"request timed out",
        "Is there a leader and a quorum? See quorate status. Without a quorum the members cannot change: start those "
        "that "
-       "are down; if most are lost for good: quorate snapshot restore makes a new cluster."},
+       "are down; if most are lost for good: quorate recover makes a new cluster of a survivor."},
   }};
   for (const Line& line : kLines) {
     if (status.message().find(line.words) != std::string_view::npos) return line.advice;
@@ -191,11 +197,7 @@ int Replace(const MemberArguments& given) {
   if (!client.ok()) return FailToRun("member replace", client.status().message());
   const Result<std::uint64_t> old = FindMember(**client, arguments.target);
   if (!old.ok()) return FailMember("member replace", old.status());
-  if (arguments.name.empty()) {
-    const Result<std::string> name = NameOf(**client, *old);
-    if (!name.ok()) return FailMember("member replace", name.status());
-    arguments.name = *name;
-  }
+  if (const Status known = Inherit(**client, *old, &arguments); !known.ok()) return FailMember("member replace", known);
   quoratepb::MemberReplaceRequest request;
   request.set_old_id(*old);
   AddPeerUrls(arguments.peer, request.mutable_peer_urls());
@@ -327,12 +329,13 @@ void AddMember(CLI::App& app, Action* action) {
   CLI::App* replace = with_target(AddOne(
       *member, action, "replace", "Put a new member in the place of a dead or damaged one.", Replace, arguments));
   replace->add_option("NAME", arguments->name, "the new member's name (default: the old one's)");
-  replace->add_option("--peer,--peer-urls", arguments->peer, "HOST:PORT where the other members reach it")->required();
+  replace->add_option("--peer,--peer-urls", arguments->peer,
+                      "HOST:PORT where the other members reach it (default: the old one's)");
   replace->footer(
       "One step: the old member leaves and the new one is taken in. It may have the old one's address, with an empty\n"
       "data directory.\n"
       "Example:\n"
-      "  quorate member replace n2 --peer 10.0.0.2:2380\n"
+      "  quorate member replace n2\n"
       "  quorate member replace n2 n4 --peer 10.0.0.4:2380");
 }
 

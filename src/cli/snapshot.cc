@@ -14,8 +14,10 @@
 #include <utility>
 #include <vector>
 
+#include "cli/backup_folder.h"
 #include "cli/commands.h"
 #include "cli/connection.h"
+#include "cli/interrupt.h"
 #include "cli/json.h"
 #include "cli/snapshot_parts.h"
 #include "cli/table.h"
@@ -35,6 +37,7 @@ constexpr std::size_t kReadBytes = 1 << 20;
 struct SaveArguments {
   ConnectionArguments connection;
   std::string file;
+  BackupPlan plan;
 };
 struct StatusArguments {
   std::string file;
@@ -113,18 +116,17 @@ class Progress {
   std::chrono::steady_clock::time_point next_ = begun_;
 };
 
-int Save(const SaveArguments& arguments) {
-  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments.connection);
-  if (!client.ok()) return FailToRun("snapshot save", client.status().message());
-  IncomingFile file(arguments.file);
+int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
+  IncomingFile file(path);
   const Status opened = file.Open();
   if (!opened.ok()) return FailToRun("snapshot save", opened.message());
   Progress progress;
   replica::SnapshotReader saved({}, false);  // checks it on the way
-  Status status = (*client)->Snapshot([&](const etcdserverpb::SnapshotResponse& piece) {
+  Status status = client.Snapshot([&](const etcdserverpb::SnapshotResponse& piece) {
+    if (Interrupted() != 0) return Status(StatusCode::kCancelled, "interrupted");
     RETURN_IF_ERROR(saved.Add(piece.blob()));
     const Status added = file.Add(piece.blob());
-    if (added.ok()) progress.Show(saved.offset(), piece.remaining_bytes());
+    if (added.ok() && arguments.plan.folder.empty()) progress.Show(saved.offset(), piece.remaining_bytes());
     return added;
   });
   if (status.ok()) status = saved.Finish();
@@ -133,16 +135,42 @@ int Save(const SaveArguments& arguments) {
   const std::string hash = replica::SnapshotDigestText(saved.digest());
   if (arguments.connection.json) {
     JsonObject line;
-    line.Add("file", arguments.file).Add("bytes", saved.offset()).Add("sha256", hash);
+    line.Add("file", path).Add("bytes", saved.offset()).Add("sha256", hash);
     line.Add("revision", std::int64_t{saved.header()->revision});
-    line.Add("endpoint", (*client)->current().ToString());
+    line.Add("endpoint", client.current().ToString());
     std::puts(line.Line().c_str());
   } else {
-    std::printf("%s: %llu bytes, revision %lld, SHA-256 %s\n", arguments.file.c_str(),
+    std::printf("%s: %llu bytes, revision %lld, SHA-256 %s\n", path.c_str(),
                 static_cast<unsigned long long>(saved.offset()), static_cast<long long>(saved.header()->revision),
                 hash.c_str());
   }
   return kExitGood;
+}
+
+// From a member that has all that was acknowledged: the stale state of one that is cut off would push good backups out.
+int SaveCurrent(const std::string& path, const SaveArguments& arguments) {
+  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
+  if (!endpoints.ok()) return FailToRun("snapshot save", endpoints.status().message());
+  const Result<client::ClientOptions> options = OptionsOf(arguments.connection);
+  if (!options.ok()) return FailToRun("snapshot save", options.status().message());
+  etcdserverpb::MemberListRequest barrier;
+  barrier.set_linearizable(true);
+  Status current;
+  for (const client::Endpoint& endpoint : *endpoints) {
+    client::EtcdClient client({endpoint}, *options);
+    current = client.MemberList(barrier).status();
+    if (current.ok()) return SaveTo(path, client, arguments);
+  }
+  return Fail("snapshot save", current);
+}
+
+int Save(const SaveArguments& arguments) {
+  if (arguments.file.empty() == arguments.plan.folder.empty())
+    return FailToRun("snapshot save", "say where to: FILE, or --to FOLDER");
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments.connection);
+  if (!client.ok()) return FailToRun("snapshot save", client.status().message());
+  if (!arguments.file.empty()) return SaveTo(arguments.file, **client, arguments);
+  return SaveBackups(arguments.plan, [&arguments](const std::string& path) { return SaveCurrent(path, arguments); });
 }
 
 // etcd's keys that are there in the end: records come in the order in which they were made, so the last one of a key
@@ -260,7 +288,16 @@ void AddSnapshot(CLI::App& app, Action* action) {
 
   auto saving = std::make_shared<SaveArguments>();
   CLI::App* save = snapshot->add_subcommand("save", "Save the state of a running cluster to a file.");
-  save->add_option("FILE", saving->file, "where to; written to FILE.part first")->required();
+  save->add_option("FILE", saving->file, "where to; written to FILE.part first");
+  CLI::Option* to =
+      save->add_option("--to", saving->plan.folder, "in place of FILE: a folder, for quorate-<UTC time>.snap");
+  to->type_name("FOLDER");
+  save->add_option("--every", saving->plan.every_seconds, "go on, and save one this often: 1h")
+      ->check(CLI::Range(1, 366 * 86'400))
+      ->needs(to);
+  save->add_option("--keep", saving->plan.keep, "remove all but the newest so many (default: remove none)")
+      ->check(CLI::Range(1, 1'000'000))
+      ->needs(to);
   AddEndpointOptions(*save, &saving->connection);
   save->add_option("--timeout", saving->connection.timeout_seconds, "seconds that nothing may arrive for")
       ->check(CLI::Range(0.001, 86400.0))
@@ -268,8 +305,9 @@ void AddSnapshot(CLI::App& app, Action* action) {
   save->footer(
       "The state is that of the first endpoint that answers, as it has it then; writes go on. The file is checked as "
       "it\n"
-      "arrives.\n"
-      "Example:\n"
+      "arrives. With --to, only a member that is with the majority is asked.\n"
+      "Examples:\n"
+      "  quorate snapshot save --to /var/backups/quorate --every 1h --keep 24\n"
       "  quorate snapshot save backup.snap --endpoints 10.0.0.1:2379,10.0.0.2:2379");
   save->callback([saving, action] { *action = [saving] { return Save(*saving); }; });
 
@@ -280,6 +318,7 @@ void AddSnapshot(CLI::App& app, Action* action) {
   status->footer("Reads and checks every byte. Exit status 1 when the file is damaged, cut off or no snapshot.");
   status->callback([showing, action] { *action = [showing] { return ShowStatus(*showing); }; });
 
+  AddSnapshotVerify(*snapshot, action);
   AddSnapshotRestore(*snapshot, action);
 }
 

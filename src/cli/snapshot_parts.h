@@ -17,6 +17,7 @@ class App;
 namespace quorate::cli {
 
 void AddSnapshotRestore(CLI::App& snapshot, Action* action);
+void AddSnapshotVerify(CLI::App& snapshot, Action* action);
 
 // Saves in etcd's own format, which etcd and Quorate restore, and checks it.
 Status SaveEtcdSnapshot(client::EtcdClient& client, const std::string& path);

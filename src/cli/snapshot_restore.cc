@@ -1,5 +1,6 @@
 // `quorate snapshot restore`: a data directory for a member of a new cluster.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <charconv>
 #include <cstdio>
 #include <ctime>
@@ -14,6 +15,7 @@
 #include "cli/connection.h"
 #include "cli/json.h"
 #include "cli/snapshot_parts.h"
+#include "cli/start_command.h"
 #include "server/config/config.h"
 #include "server/restore/restore.h"
 
@@ -56,19 +58,38 @@ void PrintRange(const server::RestoreRange& range, bool json) {
   if (!range.gap.empty()) std::printf("it goes back no further because of %s\n", range.gap.c_str());
 }
 
-void PrintReport(const server::RestoreReport& report, const RestoreArguments& arguments) {
+// By name. A directory that is called after this member is called after each.
+std::vector<std::string> StartCommands(const server::ServeConfig& config) {
+  std::vector<std::string> commands;
+  const std::size_t name_at = config.data_dir.rfind('/') + 1;
+  const bool named = std::filesystem::path(config.data_dir).stem() == config.name;
+  for (const server::Member& member : config.members) {
+    std::string directory = config.data_dir;
+    if (named) directory.replace(name_at, config.name.size(), member.name);
+    commands.push_back(StartCommand(member, directory, config.protocol));
+  }
+  std::sort(commands.begin(), commands.end());
+  return commands;
+}
+
+void PrintReport(const server::RestoreReport& report, const RestoreArguments& arguments,
+                 const std::vector<std::string>& commands) {
   if (arguments.json) {
     JsonObject line;
     line.Add("data_dir", arguments.flags.data_dir).AddHex("cluster_id", report.cluster.value);
     line.AddHex("member_id", report.member.value).Add("revision", std::int64_t{report.revision});
     line.Add("old_revision", std::int64_t{report.old_revision}).Add("applied_index", report.last.value);
-    line.Add("rows", report.rows).Add("bytes", report.bytes);
+    line.Add("rows", report.rows).Add("bytes", report.bytes).Add("serve", commands);
     std::puts(line.Line().c_str());
     return;
   }
   std::printf("restored member %s of the new cluster %s in %s: the state of revision %lld, now revision %lld\n",
               arguments.flags.name.c_str(), Hex(report.cluster.value).c_str(), arguments.flags.data_dir.c_str(),
               static_cast<long long>(report.old_revision), static_cast<long long>(report.revision));
+  std::puts(commands.size() == 1 ? "Start it, with your other settings:"
+                                 : "Restore the same for each member, with its --name and --data-dir. Then start them, "
+                                   "with your other settings:");
+  for (const std::string& command : commands) std::printf("  %s\n", command.c_str());
 }
 
 // A file is a snapshot, a directory an etcd's.
@@ -130,7 +151,7 @@ int RunRestore(const RestoreArguments& arguments) {
   options.config = *std::move(config);
   const Result<server::RestoreReport> report = server::Restore(options);
   if (!report.ok()) return FailRestore(report.status());
-  PrintReport(*report, arguments);
+  PrintReport(*report, arguments, StartCommands(options.config));
   return kExitGood;
 }
 

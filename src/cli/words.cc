@@ -47,7 +47,7 @@ std::vector<std::string> ArrangeWords(const CLI::App& root, const std::vector<st
   arranged.insert(arranged.end(), flags.begin(), flags.end());
   auto rest = words.begin() + static_cast<std::ptrdiff_t>(at);
   auto end = words.end();
-  if (app->get_name() == "lock" || app->get_name() == "watch" || commands == std::vector<std::string>{"locks", "run"}) {
+  if (app->get_name() == "lock" || app->get_name() == "watch" || app->get_name() == "run") {
     end = std::find(rest, words.end(), "--");
     if (end != words.end()) tail->assign(end + 1, words.end());
   }

@@ -23,6 +23,7 @@ inline constexpr std::string_view kMemberRemove = "/etcdserverpb.Cluster/MemberR
 inline constexpr std::string_view kMemberUpdate = "/etcdserverpb.Cluster/MemberUpdate";
 inline constexpr std::string_view kMemberPromote = "/etcdserverpb.Cluster/MemberPromote";
 inline constexpr std::string_view kMemberReplace = "/quoratepb.Cluster/MemberReplace";
+inline constexpr std::string_view kFinishUpgrade = "/quoratepb.Cluster/FinishUpgrade";
 inline constexpr std::string_view kStatus = "/etcdserverpb.Maintenance/Status";
 inline constexpr std::string_view kHashKv = "/etcdserverpb.Maintenance/HashKV";
 inline constexpr std::string_view kAlarm = "/etcdserverpb.Maintenance/Alarm";

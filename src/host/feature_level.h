@@ -1,5 +1,8 @@
-// FeatureLevelRaiser: on the leader, raises the cluster's feature level as soon as every member understands a higher
-// one, and enters the first members into an empty member table. What a member's build understands, its handshake says.
+// FeatureLevelRaiser: on the leader, raises the cluster's feature level when every member understands a higher one, and
+// enters the first members into an empty member table. What a member's build understands, its handshake says.
+//
+// A rise ends the way back to the former build. So a cluster with data waits for HostOptions::feature_level_delay_ns,
+// or for a person. Every member counts that time, for it may lead next; one that restarts counts anew.
 //
 // Made by GroupHost and ticked by it. Thread rule: the group's executor thread.
 #pragma once
@@ -7,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "host/group_backend.h"
@@ -16,15 +20,34 @@ namespace quorate::host {
 
 class FeatureLevelRaiser {
  public:
-  // `common`: the highest level that all members of the group understand; 0 while that of one is not known.
-  FeatureLevelRaiser(const HostOptions& options, GroupBackend& backend, std::function<std::uint32_t()> common);
+  // Of all members of the group.
+  struct Common {
+    std::uint32_t level = 0;  // the highest that they understand; 0 while that of one is not known
+    bool linked = true;       // one that is away may be about to start with an older build
+  };
+  FeatureLevelRaiser(const HostOptions& options, GroupBackend& backend, const env::Clock& clock,
+                     std::function<Common()> common);
   void Tick();
 
+  // Whether a person may have it rise to `level` now.
+  Status Check(std::uint32_t level) const;
+  std::uint32_t known() const { return known_; }   // the highest that this member goes to
+  std::optional<std::uint64_t> RisesInNs() const;  // nothing: no rise waits
+
  private:
+  bool KeepsWayBack() const;
+  bool HasWaitedFor(std::uint32_t level);
+
   const ReplicaId self_;
   const std::vector<coord::InitialMember> first_;
+  const std::uint32_t known_;
+  const std::uint64_t delay_ns_;
   GroupBackend& backend_;
-  const std::function<std::uint32_t()> common_;
+  const env::Clock& clock_;
+  const std::function<Common()> common_;
+  bool restored_ = false;      // its table was empty, and it has yet to reach the level of all its members
+  std::uint32_t awaited_ = 0;  // the level whose time runs; 0 = none
+  std::uint64_t due_ns_ = 0;
   bool raising_ = false;
   std::shared_ptr<const bool> alive_;
 };

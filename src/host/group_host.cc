@@ -44,7 +44,9 @@ class GroupHostImpl final : public GroupHost {
     backend_.emplace(options_, *group_, *machine_, *present_, node_.executor, surroundings_.troubles, *guards_,
                      *downloads_);
     reconfiguration_.emplace(self(), *control_);
-    raiser_.emplace(options_, *backend_, [this] { return CommonFeatureLevel(); });
+    raiser_.emplace(options_, *backend_, node_.clock, [this] { return CommonFeatureLevel(); });
+    if (options_.feature_level_delay_ns != 0)
+      guards_->CheckRisesBy([this](std::uint32_t level) { return raiser_->Check(level); });
     auto_compaction_.emplace(options_.auto_compaction, [this](Revision revision) { Compact(revision); });
     housekeeping_.emplace(options_, *backend_, *present_, node_.executor, node_.clock, [this] { Tick(); });
     backend_->PumpWatchesBy([this] {
@@ -57,6 +59,7 @@ class GroupHostImpl final : public GroupHost {
   coord::Machine& machine() override { return *machine_; }
   replica::Group& group() override { return *group_; }
   members::Present& present() override { return *present_; }
+  const FeatureLevelRaiser& feature_level() const override { return *raiser_; }
 
   void Stop(std::uint64_t timeout_ns, std::function<void(Status)> done) override {
     HandOver(*group_, node_.executor, node_.clock, timeout_ns,
@@ -108,12 +111,15 @@ class GroupHostImpl final : public GroupHost {
   }
 
   // Of all that take part in the group, also those that are to leave it.
-  std::uint32_t CommonFeatureLevel() const {
-    std::uint32_t common = options_.feature_level_max;
+  FeatureLevelRaiser::Common CommonFeatureLevel() const {
+    FeatureLevelRaiser::Common common{options_.feature_level_max};
+    const std::set<ReplicaId> linked = surroundings_.linked();
     const consensus::Membership& members = group_->membership();
     for (const auto* part : {&members.voters, &members.outgoing, &members.learners}) {
       for (const ReplicaId id : *part) {
-        if (id != self()) common = std::min(common, surroundings_.knows_level(id));
+        if (id == self()) continue;
+        common.level = std::min(common.level, surroundings_.knows_level(id));
+        common.linked = common.linked && linked.contains(id);
       }
     }
     return common;

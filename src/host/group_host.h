@@ -13,6 +13,7 @@
 
 #include "base/result.h"
 #include "coord/machine.h"
+#include "host/feature_level.h"
 #include "host/group_backend.h"
 #include "host/options.h"
 #include "members/present.h"
@@ -32,6 +33,7 @@ class GroupHost {
   virtual coord::Machine& machine() = 0;
   virtual replica::Group& group() = 0;
   virtual members::Present& present() = 0;
+  virtual const FeatureLevelRaiser& feature_level() const = 0;
 
   // Done when somebody else leads, or `timeout_ns` has passed, and what was applied is durable: the next start has
   // nothing to replay then. Not ok: the disk refused, and the log has it all.

@@ -39,6 +39,7 @@ struct HostOptions {
   bool follows_table = true;
   std::int64_t quota_bytes = 0;                               // of the keyspace; 0 = no limit
   std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // the cluster is not raised above it
+  std::uint64_t feature_level_delay_ns = 0;  // for which a cluster with data stays below what all its members know
   CompactionPolicy auto_compaction;
   replica::SnapshotSenderOptions sender;
   replica::SnapshotReceiverOptions receiver;

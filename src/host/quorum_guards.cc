@@ -14,6 +14,8 @@ QuorumGuards::QuorumGuards(ReplicaId self, const replica::Group& group, const co
     : self_(self), group_(group), machine_(machine), surroundings_(surroundings), caught_up_(std::move(caught_up)) {}
 
 Status QuorumGuards::Check(const coord::CommandBody& body) const {
+  const auto* rise = std::get_if<coord::RaiseFeatureLevel>(&body);
+  if (rise != nullptr && rise->members.empty() && check_rise_) return check_rise_(rise->level);
   if (!coord::NeedsMembers(body)) return Status::Ok();                       // every put passes here
   if (machine_.feature_level() < coord::kMembersLevel) return Status::Ok();  // apply has the word for that
   const std::vector<coord::MemberInfo> members = machine_.members();

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -23,7 +24,10 @@ class QuorumGuards {
   QuorumGuards(ReplicaId self, const replica::Group& group, const coord::Machine& machine,
                const Surroundings& surroundings, std::function<std::set<ReplicaId>()> caught_up);
 
-  // Ok for every command that changes no members.
+  // For a rise of the feature level that names no members, as a person's does.
+  void CheckRisesBy(std::function<Status(std::uint32_t level)> check) { check_rise_ = std::move(check); }
+
+  // Ok for every other command that changes no members.
   Status Check(const coord::CommandBody& body) const;
 
  private:
@@ -37,6 +41,7 @@ class QuorumGuards {
   const coord::Machine& machine_;
   const Surroundings& surroundings_;
   const std::function<std::set<ReplicaId>()> caught_up_;
+  std::function<Status(std::uint32_t)> check_rise_;
 };
 
 }  // namespace quorate::host

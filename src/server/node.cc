@@ -30,8 +30,11 @@
 #include "server/databases/recovery_report.h"
 #include "server/directory/data_directory.h"
 #include "server/directory/keyspace.h"
+#include "server/directory/lineage.h"
 #include "server/etcd_file/download.h"
 #include "server/membership/join.h"
+#include "server/membership/reception.h"
+#include "server/membership/relocation.h"
 #include "server/membership/set_back_members.h"
 #include "server/metrics/leader_count.h"
 #include "server/metrics/metered_backend.h"
@@ -61,6 +64,7 @@ constexpr std::uint64_t kAnswerBytesMin = 64 << 20;
 constexpr std::uint64_t kLeapBelow = 1024;  // by how much more than one a start may raise the incarnation
 constexpr std::uint64_t kKeepPositionsNs = 30'000'000'000;  // how far the others are
 constexpr std::uint64_t kProgressNs = 1'000'000'000;
+constexpr std::uint64_t kWayBackNs = std::uint64_t{86'400} * 1'000'000'000;  // to the former build, after an upgrade
 constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for what a message has besides the request
 
 // What a port must take so that a request of `bytes` gets through, as JSON with its base64 too.
@@ -196,14 +200,13 @@ class Node {
     options.remember_directory = [this](ReplicaId peer, std::uint64_t directory) {
       return directory_->RememberPeer(peer, directory);
     };
-    options.on_forgotten = [this] {
-      Fail(Status::FailedPrecondition("the cluster knows member " + config_.name +
-                                      " with another data directory than " + config_.data_dir +
-                                      ": this one has forgotten what it promised, and must not vote under the same id. "
-                                      "Bring the old directory back, "
-                                      "or replace this member by one with a new name"));
+    options.on_forgotten = [this] { OnForgotten(); };
+    options.on_removed = [this] { BeganInVain() ? OnForgotten() : Leave(); };
+    options.superseded = SupersededBy(config_.token);
+    options.on_superseded = [this] {
+      Return("belongs to a cluster that was given up: another member went on without it, by quorate recover");
     };
-    options.on_removed = [this] { Leave(); };
+    options.other_addresses = OtherAddresses(config_);
     memory_.emplace(directory_->lives(), [this](const env::KnownPeers& peers) { directory_->KeepLives(peers); });
     options.memory = &*memory_;
     options.found = log_->found();
@@ -211,12 +214,14 @@ class Node {
     if (!starts.ok()) return starts.status();
     options.starts = *std::move(starts);
     options.position = [this] { return log_->position(); };
-    options.on_set_back = [this] { Return(); };
+    options.on_set_back = [this] {
+      Return("was set back: " + config_.data_dir + " is older than what this member had promised the others");
+    };
     options.feature_level = config_.feature_level_max;
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config_.peer_tls);
     if (!tls.ok()) return tls.status();
     options.tls = *std::move(tls);
-    options.on_join = [this](std::string_view request) { return OnJoin(request); };
+    options.on_join = [this](std::string_view request) { return reception_->Answer(request); };
     Result<std::unique_ptr<env::TcpTransport>> transport =
         env::TcpTransport::Open(executor_, random_, std::move(options));
     if (!transport.ok()) return transport.status();
@@ -245,18 +250,20 @@ class Node {
     return Status::Ok();
   }
 
-  std::string OnJoin(std::string_view encoded) {
-    if (!host_->present().now()) return {};  // it would tell of a former time
-    const std::optional<JoinRequest> request = DecodeJoinRequest(encoded);
-    JoinAnswer answer;
-    if (!request) {
-      answer.refusal = "the question is of a version that member " + config_.name + " does not understand";
-    } else {
-      answer =
-          AnswerJoin(*request, {config_.cluster, config_.token, std::string(consensus::ProtocolName(config_.protocol)),
-                                machine().feature_level(), host_->backend().members()});
-    }
-    return EncodeJoinAnswer(answer);
+  // It took itself for a first member because nobody answered at its start, and has had nothing to do with anybody.
+  bool BeganInVain() const {
+    const std::vector<ReplicaId>& first = config_.initial_voters;
+    return directory_->peers().empty() && !machine().applied() &&
+           std::find(first.begin(), first.end(), config_.self) != first.end();
+  }
+
+  // Which of two directories that both hold something is the right one, only a person can say.
+  void OnForgotten() {
+    if (BeganInVain()) return Return("began with an empty data directory, and the cluster knew it with another");
+    Fail(Status::FailedPrecondition("the cluster knows member " + config_.name + " with another data directory than " +
+                                    config_.data_dir +
+                                    ": this one has forgotten what it promised, and must not vote under the same id. "
+                                    "Bring the old directory back, or move this one away and start again"));
   }
 
   // This member was removed from the cluster.
@@ -268,13 +275,12 @@ class Node {
     });
   }
 
-  // Another member remembers more of what this one wrote than its log has: it must not promise anything again.
-  void Return() {
+  // It must not promise anything again under its id.
+  void Return(const std::string& why) {
     if (std::exchange(returns_, true)) return;
     const Result<std::string> folder = directory_->Disown();
     Fail(Status::FailedPrecondition(
-        "member " + config_.name + " was set back: " + config_.data_dir +
-        " is older than what this member had promised the others. It does not go on under its id" +
+        "member " + config_.name + " " + why + ". It does not go on under its id" +
         (folder.ok() ? "" : "; marking the directory failed: " + folder.status().message())));
     returns_ = folder.ok();
   }
@@ -360,6 +366,7 @@ class Node {
     options.told = InfosOf(config_);
     options.quota_bytes = config_.quota_bytes;
     options.feature_level_max = config_.feature_level_max;
+    options.feature_level_delay_ns = kWayBackNs;
     options.auto_compaction = config_.auto_compaction;
     options.sender.rate_bytes = config_.snapshot_rate_bytes;
     Result<std::unique_ptr<host::GroupHost>> host = host::GroupHost::Start(
@@ -427,6 +434,7 @@ class Node {
     leaders_.See(host_->group().status().leadership.leader.value_or(ReplicaId()));
     peer_times_.Look(now, *transport_);
     set_back_->Tick(now);
+    relocation_->Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->Keep();
@@ -468,6 +476,7 @@ class Node {
   MetricsSources Sources() {
     return {config_.self,
             host_->group(),
+            host_->feature_level(),
             *transport_,
             *log_,
             machine(),
@@ -482,6 +491,12 @@ class Node {
   // Who the others are, and how they are.
   void FollowMembers() {
     set_back_.emplace(*memory_, machine(), host_->group(), random_);
+    const auto met = [this](ReplicaId id) {
+      return id == config_.self || directory_->peers().contains(id) || memory_->of(id).incarnation;
+    };
+    reception_.emplace(config_, *host_, *set_back_,
+                       Reception::Peers{[this](ReplicaId id) { return Linked().contains(id); }, met});
+    relocation_.emplace(config_, *host_);
     leader_report_.emplace(config_, host_->group(), host_->backend(), *transport_, manager_);
     // Who was removed stays so, whatever is still to be executed.
     const std::vector<ReplicaId> removed = machine().removed_members();
@@ -546,6 +561,8 @@ class Node {
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
   std::optional<SetBackMembers> set_back_;
+  std::optional<Reception> reception_;
+  std::optional<Relocation> relocation_;
   std::optional<LeaderReport> leader_report_;
   LeaderCount leaders_;
   PeerTimes peer_times_;

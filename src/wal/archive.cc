@@ -30,6 +30,7 @@ class ArchiveReaderImpl final : public ArchiveReader {
   std::map<GroupId, ArchiveRange> ranges() const override { return ranges_; }
   const std::string& gap() const override { return gap_; }
   Result<std::vector<consensus::Entry>> Read(GroupId group, LogIndex first, std::uint64_t bytes_max) override;
+  Result<std::vector<consensus::Entry>> ReadRun(GroupId group, LogIndex first, std::uint64_t bytes_max) override;
 
  private:
   Result<std::map<SegmentNumber, std::string>> Look() const;  // the path of each segment
@@ -216,20 +217,26 @@ Result<std::string> ArchiveReaderImpl::ReadAt(SegmentNumber segment, std::uint32
 }
 
 Result<std::vector<consensus::Entry>> ArchiveReaderImpl::Read(GroupId group, LogIndex first, std::uint64_t bytes_max) {
-  std::vector<consensus::Entry> entries;
   const auto range = ranges_.find(group);
-  if (range == ranges_.end() || first > range->second.last) return entries;
+  if (range == ranges_.end() || first > range->second.last) return std::vector<consensus::Entry>();
   if (first < range->second.first) {
     return Status::OutOfRange(directory_ + ": entry " + std::to_string(first.value) + " of group " +
                               std::to_string(group.value) + " is not there: entries " +
                               std::to_string(range->second.first.value) + " to " +
                               std::to_string(range->second.last.value) + " are" + (gap_.empty() ? "" : "; " + gap_));
   }
+  return ReadRun(group, first, bytes_max);
+}
+
+Result<std::vector<consensus::Entry>> ArchiveReaderImpl::ReadRun(GroupId group, LogIndex first,
+                                                                 std::uint64_t bytes_max) {
+  std::vector<consensus::Entry> entries;
   const EntryIndex& index = groups_[group].index;
   RecordPlace place;
   std::map<LogIndex, consensus::Entry> record;
   std::uint64_t bytes = 0;
-  for (auto slot = index.From(first); slot != index.end(); ++slot) {
+  for (auto slot = index.From(first); slot != index.end() && slot->index.value == first.value + entries.size();
+       ++slot) {
     if (slot->place != place) {
       Result<std::map<LogIndex, consensus::Entry>> read = reader_.Read(slot->place);
       if (!read.ok()) {

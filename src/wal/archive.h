@@ -43,6 +43,9 @@ class ArchiveReader {
   // Entries from `first` on, at most bytes_max of payload but at least one; none behind the last. OUT_OF_RANGE: below
   // the range; the message has the range and the gap. DATA_LOSS: it cannot be read any more.
   virtual Result<std::vector<consensus::Entry>> Read(GroupId group, LogIndex first, std::uint64_t bytes_max) = 0;
+  // The same from any index on, up to the next one that is missing: Paxos leaves holes, and the range begins behind the
+  // last of them. None when `first` is missing.
+  virtual Result<std::vector<consensus::Entry>> ReadRun(GroupId group, LogIndex first, std::uint64_t bytes_max) = 0;
 };
 
 // A log whose first batch installs `meta` as the group's snapshot; the incarnation is 1, and the next Open makes it 2.

@@ -45,10 +45,17 @@ def blocks(page, language):
             lines.append(line)
 
 
+def can_mount():
+    return subprocess.run("unshare -rm mount -t tmpfs none /tmp", shell=True, capture_output=True).returncode == 0
+
+
 def commands(page, language):
     """(place, command, the lines below it) of each line that begins with `$ `; without such lines every line is a command."""
     for first, lines in blocks(page, language):
         typed = any(line.startswith("$ ") for line in lines)
+        if any(line.startswith("$ unshare") for line in lines) and not can_mount():
+            print(f"      {page.relative_to(ROOT)}:{first}: cannot mount a small file system here: not run")
+            continue
         found = []
         for number, line in enumerate(lines, first):
             if found and found[-1][1].endswith("\\") and not found[-1][2]:

@@ -116,6 +116,8 @@ def everything_of_an_earlier_build_is_opened(name):
         cluster.flags = []  # it rises as far as it can
         member.start()
         wait_for("an answer", lambda: call(member, "kv/range", {"key": text("a")}, token))
+        wait_for("the upgrade's end", lambda: subprocess.run(
+            [QUORATE, "upgrade", "finish", "--endpoints", member.etcd, "--user", f"root:{PASSWORD}"], capture_output=True).returncode == 0)
         wait_for("the newest feature level", lambda: feature_level(saved_rows(cluster)) == newest_level())
         try:
             raise AssertionError(f"there is an alarm, and yet: {put(member, token)}")

@@ -35,6 +35,7 @@ void ReadPayload(const env::PeerFrame& frame) {
     case env::PeerFrameKind::kReject:
       return CheckText(frame.payload, env::DecodePeerReject, env::EncodePeerReject);
     case env::PeerFrameKind::kJoin:
+      CheckText(frame.payload, server::DecodeClaim, server::EncodeClaim);
       return CheckText(frame.payload, server::DecodeJoinRequest, server::EncodeJoinRequest);
     case env::PeerFrameKind::kJoinAnswer:
       return CheckText(frame.payload, server::DecodeJoinAnswer, server::EncodeJoinAnswer);

@@ -194,9 +194,12 @@ def a_member_that_comes_back_empty_under_its_old_id_is_refused():
     with Cluster(3) as cluster:
         cluster.etcdctl("put", "a", "b")
         member = cluster.members[0]
+        former = member.status()["id"]
+        wait_for("all to have met", lambda: member.metric("quorate_upgrade_level") > 1)
         member.kill()
         shutil.rmtree(member.data_dir)
-        refused(member, "another data directory", "new name")
+        wait_for("its return", member.start().healthy)
+        assert member.status()["id"] != former
         cluster.etcdctl("put", "c", "d", endpoints=",".join(m.etcd for m in cluster.members[1:]))
 
 

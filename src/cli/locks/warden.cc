@@ -59,7 +59,7 @@ void KillDescendants() {
   }
 }
 
-pid_t StartCommand(std::vector<std::string> command, const sigset_t& mask) {
+pid_t StartChild(std::vector<std::string> command, const sigset_t& mask) {
   const pid_t pid = ::fork();
   if (pid > 0) return pid;
   if (pid == 0) {
@@ -123,7 +123,7 @@ int Oversee(int socket, pid_t command, std::chrono::nanoseconds deadline, std::c
   WardenOrder first;
   if (::recv(socket, &first, sizeof first, 0) > 0 && client::BootTime() < first.deadline - grace) {
     ::setenv("QUORATE_FENCING_TOKEN", std::to_string(first.token).c_str(), 1);
-    const pid_t pid = StartCommand(command, mask);
+    const pid_t pid = StartChild(command, mask);
     ::setsid();  // what stops or kills the whole job does not reach this
     outcome = Oversee(socket, pid, first.deadline, grace);
   }

@@ -57,6 +57,8 @@ std::string_view PeerRejectionName(PeerRejection reason) {
       return "tls";
     case PeerRejection::kSetBack:
       return "set_back";
+    case PeerRejection::kSuperseded:
+      return "superseded";
   }
   return "unknown";
 }
@@ -191,6 +193,10 @@ std::string ExplainPeerRejection(PeerRejection reason, const PeerHello& mine, co
              " starts with less than it had said is durable: its data directory is an older copy, or its disk has lost "
              "what was written. It has forgotten what it promised, is refused under this id for good, and comes back "
              "under a new one";
+    case PeerRejection::kSuperseded:
+      return sender +
+             " belongs to the cluster that this one was recovered from: it sets its data aside, and joins after "
+             "quorate member add";
   }
   return "unknown reason";
 }

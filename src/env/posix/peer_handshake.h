@@ -58,8 +58,9 @@ enum class PeerRejection : std::uint8_t {
   kNoTls = 14,            // it speaks TLS to a node that does not
   kTls = 15,              // the TLS handshake failed: certificates, mostly
   kSetBack = 16,          // it has less in its log than it had told: it has forgotten what it promised
+  kSuperseded = 17,       // its cluster was given up for this node's, by `quorate recover`
 };
-inline constexpr std::size_t kPeerRejections = 17;  // array size by reason
+inline constexpr std::size_t kPeerRejections = 18;  // array size by reason
 
 std::string_view PeerRejectionName(PeerRejection reason);
 

@@ -55,6 +55,8 @@ struct Session {
 struct Peer {
   ReplicaId id;
   HostPort address;
+  std::optional<HostPort> other_address;
+  HostPort dialled;    // last: one of the two
   bool guest = false;  // it called and was let in; its address is not known
   std::uint32_t feature_level = 0;
   Session* link = nullptr;        // up
@@ -276,6 +278,9 @@ Status TcpTransport::Impl::SetPeers(const std::map<ReplicaId, std::string>& peer
   }
   for (const auto& [id, address] : wanted) {
     Peer& peer = peers_[id];
+    const auto other = options_.other_addresses.find(id);
+    if (peer.address != address) peer.other_address.reset();
+    if (!peer.id && other != options_.other_addresses.end()) peer.other_address = other->second;
     peer.id = id;
     peer.address = address;
     peer.guest = false;
@@ -368,7 +373,7 @@ void TcpTransport::Impl::MakeRoomForHandshake() {
 Session& TcpTransport::Impl::AddSession(tcp::socket socket, Stage stage, const Peer* dialled) {
   auto connection = std::make_shared<PeerConnection>(std::move(socket), this, &traffic_);
   if (options_.tls != nullptr && dialled == nullptr) connection->AcceptTls(*options_.tls);
-  if (options_.tls != nullptr && dialled != nullptr) connection->DialTls(*options_.tls, dialled->address.host);
+  if (options_.tls != nullptr && dialled != nullptr) connection->DialTls(*options_.tls, dialled->dialled.host);
   Session& session = sessions_[connection.get()];
   session.connection = connection;
   session.stage = stage;
@@ -525,6 +530,7 @@ Peer& TcpTransport::Impl::PeerOf(const Session& session, ReplicaId sender) {
 void TcpTransport::Impl::OnHello(Session& session, const PeerFrame& frame) {
   const auto hello = DecodePeerHello(frame.payload.view());
   if (!hello) return Reject(session, PeerRejection::kMalformed, {});
+  if (options_.superseded.contains(hello->cluster)) return Reject(session, PeerRejection::kSuperseded, *hello);
   const auto seen = [this](ReplicaId member) { return SeenOf(member); };
   if (auto reason = CheckPeerHello(MyHello(nullptr), *hello, seen)) {
     // It was removed because it was set back: another may have seen to that before it could be told.
@@ -611,9 +617,12 @@ void TcpTransport::Impl::Complain(PeerRejection reason, const Session& session, 
 void TcpTransport::Impl::OnRejected(const Session& session, PeerRejection reason) {
   if (reason == PeerRejection::kDuplicate) return;
   ++counters_.rejected_by_peers;
-  if (reason == PeerRejection::kOtherDirectory && options_.on_forgotten) options_.on_forgotten();
-  if (reason == PeerRejection::kRemoved && options_.on_removed) options_.on_removed();
-  if (reason == PeerRejection::kSetBack && options_.on_set_back) options_.on_set_back();
+  if (session.peer != nullptr) {  // a caller that has not said who it is stops nobody
+    if (reason == PeerRejection::kOtherDirectory && options_.on_forgotten) options_.on_forgotten();
+    if (reason == PeerRejection::kRemoved && options_.on_removed) options_.on_removed();
+    if (reason == PeerRejection::kSetBack && options_.on_set_back) options_.on_set_back();
+    if (reason == PeerRejection::kSuperseded && session.dialled && options_.on_superseded) options_.on_superseded();
+  }
   const std::string name(PeerRejectionName(reason));
   if (!complaints_.Allow("rejected/" + name + "/" + std::string(session.connection->remote()))) return;
   LogWarn("peer " + std::string(session.connection->remote()) + " refuses this node (" + name + "): " +
@@ -751,8 +760,9 @@ std::uint64_t TcpTransport::Impl::BackOffNs(const Peer& peer) {
 void TcpTransport::Impl::Dial(Peer& peer) {
   ++peer.failures;  // until a link has lasted
   ++counters_.dials;
+  peer.dialled = peer.dialled == peer.address ? peer.other_address.value_or(peer.address) : peer.address;
   peer.dial = TcpDial::Start(
-      executor_.context(), executor_, peer.address, options_.connect_timeout_ns,
+      executor_.context(), executor_, peer.dialled, options_.connect_timeout_ns,
       Guarded([this, id = peer.id](TcpDial::Outcome outcome, tcp::socket socket, const std::string& error) {
         const auto found = peers_.find(id);
         if (found != peers_.end()) OnDialled(found->second, outcome, std::move(socket), error);
@@ -772,6 +782,7 @@ void TcpTransport::Impl::OnDialled(Peer& peer, TcpDial::Outcome outcome, tcp::so
     session.connection->Send(PeerFrameKind::kHello, Bytes(EncodePeerHello(hello)));
     return;
   }
+  if (peer.dialled != peer.address) return Redial(peer);  // a guess that failed says nothing of the peer
   ++peer.failures_total;
   peer.trouble = error;
   if (complaints_.Allow("dial/" + std::to_string(peer.id.value))) {

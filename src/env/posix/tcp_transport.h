@@ -38,6 +38,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "env/posix/host_port.h"
 #include "env/posix/peer_handshake.h"
 #include "env/posix/tls_context.h"
 #include "env/random.h"
@@ -58,8 +59,12 @@ struct TcpTransportOptions {
   std::uint64_t directory = 0;                // this node's data directory, see PeerHello; 0 = none
   std::map<ReplicaId, std::uint64_t> known_directories;                // of the peers, from earlier lives
   std::function<Status(ReplicaId, std::uint64_t)> remember_directory;  // durably; may be empty
-  std::function<void()> on_forgotten;  // a peer knows this node's id with another data directory: stop
-  std::function<void()> on_removed;    // a peer says that this node is no member any more: stop
+  std::function<void()> on_forgotten;   // a peer knows this node's id with another data directory: stop
+  std::function<void()> on_removed;     // a peer says that this node is no member any more: stop
+  std::set<ClusterId> superseded;       // by this one: their members are told so
+  std::function<void()> on_superseded;  // a peer says that of this node's cluster: stop
+  // Where peers may have moved to. Dialled in turn with the address of SetPeers, until that one changes.
+  std::map<ReplicaId, HostPort> other_addresses;
   // ---- who was set back (env/peer_memory.h)
   std::optional<std::uint64_t> found;       // the last write in this node's log at its start; empty: nothing is said
   PastStarts starts;                        // with `found`

@@ -74,6 +74,7 @@ void AddOperations(MethodTable* table) {
   methods["Cluster/MemberRemove"] = {.unary = kUnary<&Services::cluster, &ClusterService::MemberRemove>};
   methods["Cluster/MemberUpdate"] = {.unary = kUnary<&Services::cluster, &ClusterService::MemberUpdate>};
   methods["Cluster/MemberPromote"] = {.unary = kUnary<&Services::cluster, &ClusterService::MemberPromote>};
+  methods["quoratepb.Cluster/FinishUpgrade"] = {.unary = kUnary<&Services::cluster, &ClusterService::FinishUpgrade>};
   methods["Maintenance/Status"] = {.unary = kUnary<&Services::maintenance, &MaintenanceService::Status>,
                                    .learner_too = true};
   methods["Maintenance/Alarm"] = {.unary = kUnary<&Services::maintenance, &MaintenanceService::Alarm>};

@@ -289,6 +289,8 @@ Status SetJoin(const ServeFlags& flags, ServeConfig* config) {
     const Result<HostPort> peer = ParsePeerUrl("initial-cluster", address, *config);
     if (!peer.ok()) return peer.status();
     config->join->push_back(*peer);
+    if (equals != std::string_view::npos)
+      config->listed.push_back({{}, std::string(Trim(item.substr(0, equals))), *peer});
   }
   if (advertised.empty()) advertised = flags.listen_peer;
   if (advertised.empty()) return Status::Ok();
@@ -296,6 +298,7 @@ Status SetJoin(const ServeFlags& flags, ServeConfig* config) {
   if (!peer.ok()) return peer.status();
   if (IsWildcard(peer->host)) return FlagError("advertise-peer", "nobody can reach the wildcard " + peer->host);
   config->advertise_peer = config->listen_peer = *peer;
+  config->advertise_peer_named = !flags.advertise_peer.empty() && peer->port != 0;
   if (flags.listen_peer.empty()) return Status::Ok();
   const Result<HostPort> listen = ParsePeerUrl("listen-peer", flags.listen_peer, *config);
   if (!listen.ok()) return listen.status();
@@ -313,12 +316,18 @@ Status SetMembers(const ServeFlags& flags, ServeConfig* config) {
   } else {
     Result<std::vector<Member>> members = ParseInitialCluster(flags, *config);
     if (!members.ok()) return members.status();
-    config->members = *std::move(members);
+    config->listed = config->members = *std::move(members);
   }
   SetIdentities(config);
   // Without itself among them: CheckSelf() says so to a member without data.
   for (const Member& member : config->members) {
     if (member.id == config->self) config->advertise_peer = member.peer;
+  }
+  if (!flags.advertise_peer.empty()) {
+    const Result<HostPort> peer = ParsePeerUrl("advertise-peer", flags.advertise_peer, *config);
+    if (!peer.ok()) return peer.status();
+    config->advertise_peer_named = !IsWildcard(peer->host) && peer->port != 0;
+    if (config->advertise_peer_named) config->advertise_peer = *peer;
   }
   if (flags.listen_peer.empty()) {
     if (config->members.size() > 1) config->listen_peer = config->advertise_peer;

@@ -144,10 +144,12 @@ struct ServeConfig {
   ClusterId cluster;                      // 0 while joining and not yet told
   std::vector<ReplicaId> initial_voters;  // what consensus begins with when the log says nothing; never changes
   std::optional<std::vector<HostPort>> join;  // whom a member without data asks for admission; nothing = it begins one
-  bool returns = false;            // it was set back, and asks until it is admitted (server/directory/set_aside.h)
-  HostPort advertise_peer;         // where the others reach this member; port 0 = nobody said
-  HostPort listen_peer;            // port 0 = none: a lone server
-  bool listen_peer_named = false;  // by --listen-peer: stays when the cluster file names another address
+  bool returns = false;               // it was set back, and asks until it is admitted (server/directory/set_aside.h)
+  HostPort advertise_peer;            // where the others reach this member; port 0 = nobody said
+  HostPort listen_peer;               // port 0 = none: a lone server
+  bool listen_peer_named = false;     // by --listen-peer: stays when the cluster file names another address
+  bool advertise_peer_named = false;  // by --advertise-peer: the member moves there
+  std::vector<Member> listed;         // names and addresses in --initial-cluster, whatever the directory says
   std::vector<ClientAddress> listen_etcd;         // empty = none
   HostPort listen_admin;                          // port 0 = none
   bool etcds_flags = false;                       // it was started with those: the log advises none of `quorate serve`

@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "server/directory/lineage.h"
 #include "server/directory/set_aside.h"
 #include "server/etcd_file/advice.h"
 
@@ -138,6 +139,12 @@ Result<ClusterFile> DecodeClusterFile(std::string_view content) {
   return file;
 }
 
+Result<ClusterFile> ReadClusterFile(env::Disk& disk, const std::string& path) {
+  const Result<std::string> content = ReadWhole(disk, path);
+  if (!content.ok()) return content.status();
+  return DecodeClusterFile(*content);
+}
+
 std::string EncodePeersFile(const PeerDirectories& peers) {
   Writer w;
   w.PutRaw(kPeersMagic);
@@ -186,6 +193,7 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
     return Status::FailedPrecondition(etcd_file::AdviceOnDirectory(*config));
   }
   RETURN_IF_ERROR(disk.Lock("lock"));
+  RETURN_IF_ERROR(FinishRecovery(disk).status());
   if (disk.Exists(kClusterName)) {
     RETURN_IF_ERROR(directory.Load(config));
     return directory;
@@ -194,7 +202,8 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
   if (!set_back.ok()) return set_back.status();
   if (*set_back) RETURN_IF_ERROR(directory.PrepareReturn(**set_back, config));
   RETURN_IF_ERROR(directory.CheckNew());
-  RETURN_IF_ERROR(config->join ? join(config) : CheckSelf(*config));
+  if (!config->join) RETURN_IF_ERROR(CheckSelf(*config));
+  if (config->join || config->members.size() > 1) RETURN_IF_ERROR(join(config));
   RETURN_IF_ERROR(directory.Create(*config, random));
   return directory;
 }
@@ -215,9 +224,7 @@ Status DataDirectory::Create(const ServeConfig& config, env::Random& random) {
 }
 
 Status DataDirectory::Load(ServeConfig* config) {
-  const Result<std::string> content = ReadWhole(*disk_, kClusterName);
-  if (!content.ok()) return content.status();
-  Result<ClusterFile> file = DecodeClusterFile(*content);
+  Result<ClusterFile> file = ReadClusterFile(*disk_);
   if (!file.ok()) return file.status();
   cluster_ = *std::move(file);
   RETURN_IF_ERROR(LoadPeers());
@@ -233,8 +240,15 @@ Status DataDirectory::Load(ServeConfig* config) {
   if (!config->join && named && (config->cluster != cluster_.cluster || config->self != cluster_.self)) {
     LogInfo("the flags name other members than " + path_ + " was made for, and are ignored");
   }
-  if (cluster_.members.size() > 1 && !config->listen_peer_named) config->listen_peer = self->peer;
-  config->advertise_peer = self->peer;
+  if (!config->advertise_peer_named) config->advertise_peer = self->peer;
+  for (const Member& listed : config->listed) {
+    if (listed.name != config->name || listed.peer == config->advertise_peer || config->advertise_peer_named) continue;
+    LogInfo("member " + config->name + " stays at " + self->peer.ToString() +
+            "; if it has moved, say --advertise-peer " + listed.peer.ToString());
+  }
+  // One that was recovered is alone, and must be there for the former members to hear of it.
+  const bool called = cluster_.members.size() > 1 || !SupersededBy(cluster_.token).empty();
+  if (called && !config->listen_peer_named) config->listen_peer = config->advertise_peer;
   config->join.reset();
   config->cluster = cluster_.cluster;
   config->self = cluster_.self;
@@ -277,22 +291,25 @@ Status DataDirectory::LoadPeers() {
 
 // Whom it knew it asks, as a newcomer does, and is reached where it was.
 Status DataDirectory::PrepareReturn(const std::string& folder, ServeConfig* config) const {
-  const Result<std::string> content = ReadWhole(*disk_, folder + "/" + kClusterName);
-  if (!content.ok()) return content.status();
-  const Result<ClusterFile> file = DecodeClusterFile(*content);
+  const Result<ClusterFile> file = ReadClusterFile(*disk_, folder + "/" + kClusterName);
   if (!file.ok()) return file.status();
   config->join.emplace();
   for (const Member& member : file->members) {
     if (member.id != file->self) {
       config->join->push_back(member.peer);
-    } else {
+    } else if (!config->advertise_peer_named) {
       config->advertise_peer = member.peer;
-      if (!config->listen_peer_named) config->listen_peer = member.peer;
     }
   }
+  for (const Member& listed : config->listed) {
+    const bool known = std::find(config->join->begin(), config->join->end(), listed.peer) != config->join->end();
+    if (!known && listed.name != config->name) config->join->push_back(listed.peer);
+  }
+  if (!config->listen_peer_named) config->listen_peer = config->advertise_peer;
+  config->token = file->token;
   config->returns = true;
-  LogWarn("member " + config->name + " was set back: it returns under a new id. What its data directory held is in " +
-          path_ + "/" + folder + ", and of no use to the cluster: delete it when you do not need it");
+  LogWarn("member " + config->name + " returns under a new id. What its data directory held is in " + path_ + "/" +
+          folder + ", and of no use to the cluster: delete it when you do not need it");
   return Status::Ok();
 }
 

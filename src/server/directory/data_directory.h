@@ -39,6 +39,7 @@ struct ClusterFile {
 };
 std::string EncodeClusterFile(const ClusterFile& file);
 Result<ClusterFile> DecodeClusterFile(std::string_view content);
+Result<ClusterFile> ReadClusterFile(env::Disk& disk, const std::string& path = "cluster");
 
 using PeerDirectories = std::map<ReplicaId, std::uint64_t>;
 std::string EncodePeersFile(const PeerDirectories& peers);
@@ -49,7 +50,7 @@ Result<env::KnownPeers> DecodeLivesFile(std::string_view content);
 
 class DataDirectory {
  public:
-  // Locks it. A new one gets its cluster file, after `join` has filled in who this member is when config says so; an
+  // Locks it. A new one gets its cluster file, after `join` has filled in who this member is unless it is alone; an
   // old one overrides config's members, identities and token by its own. One that was set back is emptied first, and
   // asks those whom it knew for admission. DATA_LOSS: damaged, or incomplete.
   // FAILED_PRECONDITION: it is another member's, or in use. A member may have another name than before.

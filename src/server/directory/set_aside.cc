@@ -34,6 +34,21 @@ std::uint64_t Newest(const std::vector<std::string>& names) {
   return newest;
 }
 
+Status MoveOurs(env::Disk& disk, const std::string& from, const std::string& to) {
+  const Result<std::vector<std::string>> names = disk.List(from);
+  if (!names.ok()) return names.status();
+  const auto in = [](const std::string& folder, const std::string& name) {
+    return folder.empty() ? name : folder + "/" + name;
+  };
+  for (const std::string& name : *names) {
+    const bool ours =
+        std::any_of(kOurs.begin(), kOurs.end(), [&](std::string_view one) { return name.starts_with(one); });
+    if (ours) RETURN_IF_ERROR(disk.Rename(in(from, name), in(to, name)));
+  }
+  RETURN_IF_ERROR(disk.SyncDirectory(to));
+  return disk.SyncDirectory(from);
+}
+
 }  // namespace
 
 Result<std::string> BeginSetAside(env::Disk& disk, const std::string& cluster_file) {
@@ -53,12 +68,23 @@ Result<std::optional<std::string>> FinishSetAside(env::Disk& disk, const std::st
   if (!names.ok()) return names.status();
   const std::string folder = Folder(Newest(*names));
   if (!disk.Exists(folder + "/" + cluster_file)) return std::optional<std::string>();
-  for (const std::string& name : *names) {
-    const bool ours =
-        std::any_of(kOurs.begin(), kOurs.end(), [&](std::string_view one) { return name.starts_with(one); });
-    if (ours) RETURN_IF_ERROR(disk.Rename(name, std::string(folder).append("/").append(name)));
+  RETURN_IF_ERROR(MoveOurs(disk, "", folder));
+  return std::optional(folder);
+}
+
+Result<std::optional<std::string>> FinishRecovery(env::Disk& disk) {
+  const std::string arriving = std::string(kRecoveryFolder) + "/.arriving";  // the old content is out of the way
+  if (disk.Exists(kRecoveredDirectory)) {
+    RETURN_IF_ERROR(MoveOurs(disk, "", kRecoveryFolder));
+    RETURN_IF_ERROR(disk.Rename(kRecoveredDirectory, arriving));
   }
-  RETURN_IF_ERROR(disk.SyncDirectory(folder));
+  if (!disk.Exists(arriving)) return std::optional<std::string>();
+  RETURN_IF_ERROR(disk.SyncDirectory(kRecoveryFolder));
+  RETURN_IF_ERROR(MoveOurs(disk, arriving, ""));
+  std::string folder;
+  for (int number = 1; folder.empty() || disk.Exists(folder); ++number)
+    folder = "before-recovery-" + std::to_string(number);
+  RETURN_IF_ERROR(disk.Rename(kRecoveryFolder, folder));
   RETURN_IF_ERROR(disk.SyncDirectory(""));
   return std::optional(folder);
 }

@@ -7,6 +7,8 @@
 #include <fstream>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "env/disk_testing.h"
 #include "env/posix/posix_disk.h"
@@ -73,6 +75,28 @@ TEST_F(SetAsideTest, ItMayHappenAgain) {
   }
   EXPECT_TRUE(Has("set-back-1/wal"));
   EXPECT_TRUE(Has("set-back-2/wal"));
+}
+
+TEST_F(SetAsideTest, ARecoveryThatIsCutShortAfterAnyStepGoesOn) {
+  const std::vector<std::pair<std::string, std::string>> steps = {{"cluster", "recovery/cluster"},
+                                                                  {"peers", "recovery/peers"},
+                                                                  {"wal", "recovery/wal"},
+                                                                  {"recovery/new", "recovery/.arriving"},
+                                                                  {"recovery/.arriving/cluster", "cluster"},
+                                                                  {"recovery/.arriving/wal", "wal"}};
+  for (std::size_t done = 0; done <= steps.size(); ++done) {
+    fs::remove_all(fs::path(root_) / "wal");
+    MakeMember();
+    fs::create_directories(fs::path(root_) / "recovery/new.part/wal/recovered");
+    std::ofstream(fs::path(root_) / "recovery/new.part/cluster") << "new";
+    EXPECT_EQ(FinishRecovery(*disk_).value(), std::nullopt) << "it is not whole yet";
+    ASSERT_TRUE(disk_->Rename("recovery/new.part", kRecoveredDirectory).ok());
+    for (std::size_t i = 0; i < done; ++i) ASSERT_TRUE(disk_->Rename(steps[i].first, steps[i].second).ok());
+    const std::string kept = "before-recovery-" + std::to_string(done + 1);
+    EXPECT_EQ(FinishRecovery(*disk_).value(), kept);
+    EXPECT_EQ(fs::file_size(fs::path(root_) / "cluster"), 3u);
+    EXPECT_TRUE(Has("wal/recovered") && !Has("peers") && Has(kept + "/cluster") && Has(kept + "/wal")) << done;
+  }
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
 #include <memory>
@@ -16,6 +17,7 @@
 #include "env/posix/peer_handshake.h"
 #include "env/posix/socket_wire.h"
 #include "env/posix/tls_context.h"
+#include "server/config/secrets.h"
 
 namespace quorate::server {
 namespace {
@@ -76,7 +78,10 @@ class Question {
  public:
   Question(const HostPort& member, env::TlsContext* tls) : member_(member), tls_context_(tls) {}
 
-  Result<JoinAnswer> Ask(const std::string& request) {
+  bool heard() const { return heard_; }  // a frame came, whatever it said
+
+  template <class Answer>
+  Result<Answer> Ask(const std::string& request, std::optional<Answer> (*decode)(std::string_view)) {
     stream_.expires_after(kPatience);
     stream_.connect(member_.host, std::to_string(member_.port));
     if (!stream_) return Failed("cannot connect");
@@ -95,10 +100,12 @@ class Question {
       std::string_view input(buffer.data(), n);
       const std::optional<env::PeerFrame> frame = parser.Next(&input);
       if (!frame && parser.error() == nullptr) continue;
+      heard_ = frame.has_value();
       if (frame && frame->kind == env::PeerFrameKind::kReject) return Failed(Rejected(frame->payload.view()));
-      if (frame && frame->payload.empty()) return Failed("it has yet to learn itself who the members are now");
-      std::optional<JoinAnswer> answer;
-      if (frame && frame->kind == env::PeerFrameKind::kJoinAnswer) answer = DecodeJoinAnswer(frame->payload.view());
+      if (frame && frame->payload.empty())
+        return Failed("it has yet to learn itself who the members are now, which takes a majority of them");
+      std::optional<Answer> answer;
+      if (frame && frame->kind == env::PeerFrameKind::kJoinAnswer) answer = decode(frame->payload.view());
       if (!answer) return Failed("does not answer as a member of this version does");
       return *std::move(answer);
     }
@@ -132,6 +139,7 @@ class Question {
   env::TlsContext* const tls_context_;  // may be null
   boost::asio::ip::tcp::iostream stream_;
   std::optional<PatientTls> tls_;
+  bool heard_ = false;
 };
 
 void Accept(JoinAnswer answer, ServeConfig* config) {
@@ -148,6 +156,110 @@ void Accept(JoinAnswer answer, ServeConfig* config) {
     }
   }
 }
+
+// Who cannot listen where the member did is on another machine, or beside its process: it must not push it out.
+bool CanListen(const HostPort& address) {
+  using boost::asio::ip::tcp;
+  boost::asio::io_context context;
+  boost::system::error_code error;
+  for (const auto& entry :
+       tcp::resolver(context).resolve(address.host, std::to_string(address.port), tcp::resolver::passive, error)) {
+    tcp::acceptor acceptor(context);
+    acceptor.open(entry.endpoint().protocol(), error);
+    if (!error) acceptor.set_option(tcp::acceptor::reuse_address(true), error);
+    if (!error) acceptor.bind(entry.endpoint(), error);
+    if (!error) return true;
+  }
+  return false;
+}
+
+class Newcomer {
+ public:
+  Newcomer(ServeConfig* config, env::TlsContext* tls)
+      : config_(*config),
+        tls_(tls),
+        who_{config->name, config->advertise_peer, std::string(consensus::ProtocolName(config->protocol)),
+             coord::kFeatureLevelMax} {}
+
+  Status FoundOrJoin() {
+    std::vector<HostPort> others;
+    for (const Member& member : config_.members) {
+      if (member.id != config_.self) others.push_back(member.peer);
+    }
+    for (const HostPort& member : others) {
+      if (Ask(member, {who_, config_.token, config_.cluster, config_.self}) != Standing::kBegun) continue;
+      LogWarn("the data directory " + config_.data_dir + " is empty, and the cluster has begun already: member " +
+              config_.name + " asks to join it under a new id");
+      config_.join = others;
+      return Join(/*waits_to_be_added=*/true);
+    }
+    return Status::Ok();
+  }
+
+  Status Join(bool waits_to_be_added) {
+    std::string said;
+    for (int round = 0, refusals = 0;; ++round) {
+      Round heard = AskAll();
+      if (heard.welcome) {
+        Accept(*std::move(heard.welcome), &config_);
+        return Status::Ok();
+      }
+      const bool waits = config_.returns || heard.replacing || (heard.unknown && waits_to_be_added);
+      if (!heard.refusal.empty() && !waits && ++refusals >= kRefusalRounds) {
+        return Status::FailedPrecondition("--join: " + heard.refusal);
+      }
+      const std::string words = Describe(heard);
+      if ((waits || heard.refusal.empty()) && (std::exchange(said, words) != words || round % kRoundsBetweenWords == 0))
+        LogWarn(words);
+      std::this_thread::sleep_for(kPause);
+    }
+  }
+
+ private:
+  struct Round {
+    std::optional<JoinAnswer> welcome;
+    std::string refusal;
+    std::string silence;
+    bool unknown = false;
+    bool replacing = false;
+  };
+
+  Standing Ask(const HostPort& member, const Claim& claim) const {
+    const Result<Standing> standing = Question(member, tls_).Ask(EncodeClaim(claim), DecodeStanding);
+    return standing.ok() ? *standing : Standing::kNone;
+  }
+
+  Round AskAll() const {
+    Round heard;
+    for (const HostPort& member : *config_.join) {
+      Result<JoinAnswer> answer = Question(member, tls_).Ask(EncodeJoinRequest(who_), DecodeJoinAnswer);
+      if (!answer.ok()) {
+        heard.silence.append(heard.silence.empty() ? "" : "; ").append(answer.status().message());
+        continue;
+      }
+      if (answer->refusal.empty()) {
+        LogInfo("member " + config_.name + " joins, as " + member.ToString() + " says");
+        heard.welcome = *std::move(answer);
+        break;
+      }
+      heard.refusal = answer->refusal;
+      heard.unknown = answer->unknown;
+      if (heard.unknown || heard.replacing || !CanListen(config_.listen_peer)) continue;
+      heard.replacing = Ask(member, {who_, config_.token, {}, {}}) == Standing::kReplacing;
+    }
+    return heard;
+  }
+
+  std::string Describe(const Round& heard) const {
+    if (heard.refusal.empty()) return "joining: nobody answers yet (" + heard.silence + "); trying again";
+    return "member " + config_.name + " waits until the others have let it in under a new id" +
+           (heard.replacing ? "" : ": " + heard.refusal);
+  }
+
+  ServeConfig& config_;
+  env::TlsContext* const tls_;  // may be null
+  const JoinRequest who_;
+};
 
 }  // namespace
 
@@ -191,7 +303,7 @@ JoinAnswer AnswerJoin(const JoinRequest& request, const JoinHost& host) {
       answer.refusal = "member " + member.name + " at " + request.peer.ToString() +
                        " has started before, with another data directory. Bring that directory back; or, if it is "
                        "lost, replace the member: quorate member replace " +
-                       member.name + " NEW-NAME --peer " + request.peer.ToString();
+                       member.name;
       return answer;
     }
     answer.cluster = host.cluster;
@@ -207,47 +319,22 @@ JoinAnswer AnswerJoin(const JoinRequest& request, const JoinHost& host) {
 }
 
 Status AskToJoin(ServeConfig* config) {
-  if (config->join->empty()) {
+  if (config->join && config->join->empty()) {
     return Status::InvalidArgument("--join: --initial-cluster must name peer addresses of the running cluster");
   }
-  if (config->advertise_peer.port == 0) {
+  if (config->join && config->advertise_peer.port == 0) {
     return Status::InvalidArgument(
         "--join: say with --listen-peer HOST:PORT (and --advertise-peer) where the others reach this member");
   }
-  std::shared_ptr<env::TlsContext> tls;
-  if (config->peer_tls.enabled()) {
-    Result<std::shared_ptr<env::TlsContext>> opened = env::TlsContext::Open(config->peer_tls);
-    if (!opened.ok()) return Status::InvalidArgument("--peer-cert-file: " + opened.status().message());
-    tls = *std::move(opened);
-  }
-  const std::string request =
-      EncodeJoinRequest({config->name, config->advertise_peer, std::string(consensus::ProtocolName(config->protocol)),
-                         coord::kFeatureLevelMax});
-  for (int refusals = 0;;) {
-    std::string refusal, silence;
-    for (const HostPort& member : *config->join) {
-      Result<JoinAnswer> answer = Question(member, tls.get()).Ask(request);
-      if (!answer.ok()) {
-        silence = answer.status().message();
-      } else if (answer->refusal.empty()) {
-        LogInfo("member " + config->name + " joins, as " + member.ToString() + " says");
-        Accept(*std::move(answer), config);
-        return Status::Ok();
-      } else {
-        refusal = answer->refusal;
-        if (!answer->unknown && !config->returns) refusals = kRefusalRounds;
-      }
-    }
-    if (config->returns && !refusal.empty()) {
-      if (refusals++ % kRoundsBetweenWords == 0) {
-        LogInfo("member " + config->name + " waits until the others have let it in under a new id");
-      }
-    } else if (!refusal.empty() && ++refusals >= kRefusalRounds) {
-      return Status::FailedPrecondition("--join: " + refusal);
-    }
-    if (refusal.empty()) LogWarn("joining: nobody answers yet (" + silence + "); trying again");
-    std::this_thread::sleep_for(kPause);
-  }
+  const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config->peer_tls);
+  if (!tls.ok()) return tls.status();
+  Newcomer newcomer(config, tls->get());
+  return config->join ? newcomer.Join(/*waits_to_be_added=*/false) : newcomer.FoundOrJoin();
+}
+
+bool AnswersAt(const HostPort& peer) {
+  Question question(peer, nullptr);
+  return question.Ask(EncodeClaim({}), DecodeStanding).ok() || question.heard();
 }
 
 }  // namespace quorate::server

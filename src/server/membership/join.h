@@ -3,7 +3,7 @@
 // It asks the existing members on their peer ports, before it has an id, a log or links: one request and one answer
 // per connection, in place of the handshake (env/posix/peer_frame.h). The members answer from the member table, where
 // `quorate member add` has entered the newcomer's peer address. Thread rule: AskToJoin blocks, at start; the rest are
-// plain functions. Both messages begin with a format version and are total: garbage decodes to nothing.
+// plain functions. All messages begin with a format version and are total: garbage decodes to nothing.
 #pragma once
 
 #include <optional>
@@ -37,6 +37,26 @@ std::optional<JoinRequest> DecodeJoinRequest(std::string_view input);
 std::string EncodeJoinAnswer(const JoinAnswer& answer);
 std::optional<JoinAnswer> DecodeJoinAnswer(std::string_view input);
 
+// The second question, of one whose directory may be empty because it was lost. Builds that do not know it answer with
+// what decodes to no Standing.
+struct Claim {
+  JoinRequest who;
+  std::string token;
+  // What its flags would begin: it only asks whether that has been done. Both 0: it asks for the place of the member
+  // that has its name and address.
+  ClusterId cluster;
+  ReplicaId founder;
+};
+enum class Standing : std::uint8_t {
+  kNone = 0,       // nothing is known against the founder, or nothing is done about the place
+  kBegun = 1,      // the cluster is there already: join it
+  kReplacing = 2,  // the place is being made free: ask to join again
+};
+std::string EncodeClaim(const Claim& claim);
+std::optional<Claim> DecodeClaim(std::string_view input);
+std::string EncodeStanding(Standing standing);
+std::optional<Standing> DecodeStanding(std::string_view input);
+
 // What a member knows that is asked.
 struct JoinHost {
   ClusterId cluster;
@@ -56,6 +76,12 @@ std::vector<Member> AddressesOf(const std::vector<coord::MemberInfo>& members);
 // not answer are asked again and again; when all who answer refuse, it gives up with their reason
 // (FAILED_PRECONDITION), unless it was set back and waits for its replacement in the table
 // (server/directory/set_aside.h). INVALID_ARGUMENT: the flags named nobody to ask, or no address of this member.
+//
+// Without config->join it is one of several first members. It asks the others once, and stays that unless one says that
+// the cluster has begun: then it joins, and waits if it has yet to be added.
 Status AskToJoin(ServeConfig* config);
+
+// Whether a member's process answers at this peer address, with TLS or without. Blocks.
+bool AnswersAt(const HostPort& peer);
 
 }  // namespace quorate::server

@@ -8,6 +8,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint8_t kVersion = 1;
+constexpr std::uint8_t kClaimVersion = 2;
 
 void PutAddress(const HostPort& address, Writer* w) {
   w->PutBytes(address.host);
@@ -76,6 +77,36 @@ std::optional<JoinAnswer> DecodeJoinAnswer(std::string_view input) {
     member.peer = GetAddress(&r);
   }
   return r.Done() ? std::optional(std::move(answer)) : std::nullopt;
+}
+
+std::string EncodeClaim(const Claim& claim) {
+  Writer w;
+  w.Put8(kClaimVersion);
+  w.PutBytes(EncodeJoinRequest(claim.who));
+  w.PutBytes(claim.token);
+  w.Put64(claim.cluster.value);
+  w.PutId(claim.founder);
+  return std::move(w).Take();
+}
+
+std::optional<Claim> DecodeClaim(std::string_view input) {
+  Reader r(input);
+  if (r.Get8() != kClaimVersion) return std::nullopt;
+  std::optional<JoinRequest> who = DecodeJoinRequest(r.GetBytes());
+  if (!who) return std::nullopt;
+  Claim claim{*std::move(who), std::string(r.GetBytes()), ClusterId(r.Get64()), r.GetId<ReplicaId>()};
+  return r.Done() ? std::optional(std::move(claim)) : std::nullopt;
+}
+
+std::string EncodeStanding(Standing standing) {
+  return {static_cast<char>(kClaimVersion), static_cast<char>(standing)};
+}
+
+std::optional<Standing> DecodeStanding(std::string_view input) {
+  for (const Standing standing : {Standing::kNone, Standing::kBegun, Standing::kReplacing}) {
+    if (input == EncodeStanding(standing)) return standing;
+  }
+  return std::nullopt;
 }
 
 }  // namespace quorate::server

@@ -36,7 +36,7 @@ std::string SetBackMembers::Describe(const coord::MemberInfo& member) const {
   if (HasLeader()) return what + ", and returns under a new one by itself";
   return what +
          ", and the others have no majority without it: nothing is written until another member is back. If none can "
-         "come back, what this member has starts a new cluster: quorate snapshot save, then quorate snapshot restore";
+         "come back, what this member has starts a new cluster: stop it, then quorate recover --data-dir DIR";
 }
 
 void SetBackMembers::Tick(std::uint64_t now_ns) {
@@ -51,18 +51,23 @@ void SetBackMembers::Tick(std::uint64_t now_ns) {
   }
   say_ns_ = 0;
   if (machine_.feature_level() < coord::kMembersLevel) return;
-  const coord::MemberInfo& old = members.front();
+  Replace(members.front(), "was set back");
+}
+
+void SetBackMembers::Replace(const coord::MemberInfo& old, const std::string& why) {
+  if (std::exchange(proposing_, true)) return;
   const ReplicaId id((random_.Next() & kIdMask) | 1);
-  proposing_ = true;
-  group_.Propose(
-      coord::EncodeCommand(coord::Command{{}, coord::ReplaceMember{old.id, id, old.peer_urls}}), 0,
-      [this, name = old.name, alive = std::weak_ptr<const bool>(alive_)](const replica::ProposeResult& result) {
-        if (alive.expired()) return;
-        proposing_ = false;
-        const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
-        if (outcome == nullptr || !outcome->status.ok()) return;
-        LogInfo("member " + name + " was set back: a new member takes its place, at the same address");
-      });
+  coord::Command command{{}, coord::ReplaceMember{old.id, id, old.peer_urls}};
+  command.envelope.auth_revision = coord::ServerIdentity().auth_revision;  // where users are asked for, it is root's
+  group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), 0,
+                 [this, what = old.name + " " + why,
+                  alive = std::weak_ptr<const bool>(alive_)](const replica::ProposeResult& result) {
+                   if (alive.expired()) return;
+                   proposing_ = false;
+                   const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
+                   if (outcome == nullptr || !outcome->status.ok()) return;
+                   LogInfo("member " + what + ": a new member takes its place, at the same address");
+                 });
 }
 
 std::vector<std::string> SetBackMembers::Troubles() const {

@@ -65,6 +65,19 @@ void AddPeers(const env::TcpTransportCounters& counters, std::uint64_t dropped, 
                 refused);
 }
 
+// `quorate upgrade` reads these.
+void AddUpgrade(const MetricsSources& sources, Exposition* out) {
+  out->Gauge("quorate_upgrade_level", "the cluster's feature level", sources.machine.feature_level());
+  out->Gauge("quorate_upgrade_level_known", "the highest feature level that this member goes to",
+             sources.feature_level.known());
+  out->Gauge("quorate_upgrade_incarnation", "rises with each start of this member",
+             static_cast<double>(sources.log.incarnation().value));
+  if (const auto ns = sources.feature_level.RisesInNs()) {
+    out->Gauge("quorate_upgrade_rises_in_seconds", "until this member would raise the feature level",
+               static_cast<double>(*ns) / 1e9);
+  }
+}
+
 void AddLog(const wal::LogStats& stats, Exposition* out) {
   out->Counter("quorate_log_batches_total", "batches made durable", static_cast<double>(stats.batches));
   out->Counter("quorate_log_syncs_total", "syncs they took", static_cast<double>(stats.syncs));
@@ -164,6 +177,7 @@ std::string RenderMetrics(const MetricsSources& sources) {
   Exposition exposition;
   AddGroup(sources.group.status(), &exposition);
   AddPeers(sources.transport.counters(), sources.group.messages_dropped(), &exposition);
+  AddUpgrade(sources, &exposition);
   AddLog(sources.log.stats(), &exposition);
   AddMachine(sources.machine, &exposition);
   AddKeyspace(sources.machine.stats(), &exposition);

@@ -12,6 +12,7 @@
 #include "coord/machine.h"
 #include "env/posix/tcp_transport.h"
 #include "frontend/etcd/etcd_frontend.h"
+#include "host/feature_level.h"
 #include "replica/group.h"
 #include "server/databases/recovery_report.h"
 #include "server/metrics/peer_times.h"
@@ -23,6 +24,7 @@ namespace quorate::server {
 struct MetricsSources {
   ReplicaId self;
   const replica::Group& group;
+  const host::FeatureLevelRaiser& feature_level;
   const env::TcpTransport& transport;
   const wal::Log& log;
   coord::Machine& machine;

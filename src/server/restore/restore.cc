@@ -18,9 +18,11 @@
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_file.h"
 #include "server/directory/data_directory.h"
+#include "server/directory/lineage.h"
 #include "server/etcd_file/database_lock.h"
 #include "server/etcd_file/log_beside.h"
 #include "server/etcd_file/state.h"
+#include "server/restore/part.h"
 #include "server/restore/replay_machine.h"
 #include "server/restore/restore_etcd.h"
 #include "server/restore/restore_rows.h"
@@ -69,12 +71,6 @@ class FileRows {
   const std::string path_;
   std::optional<SnapshotReader> reader_;
 };
-
-std::int64_t WallOf(const consensus::Entry& entry) {
-  if (entry.kind != consensus::EntryKind::kCommand) return 0;
-  const Result<coord::Command> command = coord::DecodeCommand(entry.payload);
-  return command.ok() ? command->envelope.wall_time_ns : 0;
-}
 
 // The log of an old directory, and what it can be replayed on.
 class OldLog {
@@ -272,31 +268,6 @@ class Replay {
   SnapshotHeader header_;  // of the state that the machine is at
 };
 
-Result<OldState> FromFile(const RestoreOptions& options) {
-  const std::string& path = options.file;
-  OldState old;
-  if (etcd_file::EtcdFileReader::Recognizes(path)) {
-    Result<etcd_file::DatabaseLock> lock = etcd_file::DatabaseLock::Take(path);
-    if (!lock.ok()) return lock.status();
-    const Result<std::shared_ptr<etcd_file::EtcdState>> state = etcd_file::EtcdState::Open(path);
-    if (!state.ok()) return state.status();
-    old.header = (*state)->header();
-    if ((*state)->file().digest().empty() && options.progress) {
-      const std::string missing = etcd_file::WhatIsMissing(path, old.header.meta.last);
-      if (!missing.empty()) options.progress("warning: " + missing);
-    }
-    old.walk = [state = *state, lock = std::make_shared<etcd_file::DatabaseLock>(*std::move(lock))](
-                   const Visit& visit) { return state->Walk(visit); };
-    return old;
-  }
-  const auto file = std::make_shared<FileRows>(path);
-  // All of it is read before anything is made of it.
-  RETURN_IF_ERROR(file->Walk([](const auto&) { return Status::Ok(); }));
-  old.header = file->header();
-  old.walk = [file](const Visit& visit) { return file->Walk(visit); };
-  return old;
-}
-
 Revision BumpOf(const RestoreOptions& options, const OldState& old) {
   return options.bump.value_or(old.newest ? 0 : kDefaultBump);
 }
@@ -311,7 +282,7 @@ std::string NewToken(const RestoreOptions& options, const OldState& old, Revisio
   w.PutVarint(static_cast<std::uint64_t>(bump));
   replica::Sha256 sha;
   sha.Add(w.str());
-  return options.config.token + "-restored-" + replica::SnapshotDigestText(sha.Digest()).substr(0, 16);
+  return RestoredToken(options.config.token, replica::SnapshotDigestText(sha.Digest()).substr(0, 16));
 }
 
 Status WriteFile(env::PosixDisk& disk, const std::string& path, const SnapshotHeader& header, const OldState& old,
@@ -433,30 +404,56 @@ Status MoveInPlace(const std::string& part, const std::string& directory) {
   return disk.ok() ? (*disk)->SyncDirectory("") : disk.status();
 }
 
-// Removes the unfinished directory however it ends.
-class Part {
- public:
-  explicit Part(std::string path) : path_(std::move(path)) { Remove(); }
-  ~Part() { Remove(); }
-  Part(const Part&) = delete;
-  Part& operator=(const Part&) = delete;
-  const std::string& path() const { return path_; }
-
- private:
-  void Remove() const {
-    std::error_code ignored;
-    fs::remove_all(path_, ignored);
-  }
-  const std::string path_;
-};
-
 }  // namespace
+
+std::int64_t WallOf(const consensus::Entry& entry) {
+  if (entry.kind != consensus::EntryKind::kCommand) return 0;
+  const Result<coord::Command> command = coord::DecodeCommand(entry.payload);
+  return command.ok() ? command->envelope.wall_time_ns : 0;
+}
+
+Result<OldState> FromFile(const RestoreOptions& options) {
+  const std::string& path = options.file;
+  OldState old;
+  if (etcd_file::EtcdFileReader::Recognizes(path)) {
+    Result<etcd_file::DatabaseLock> lock = etcd_file::DatabaseLock::Take(path);
+    if (!lock.ok()) return lock.status();
+    const Result<std::shared_ptr<etcd_file::EtcdState>> state = etcd_file::EtcdState::Open(path);
+    if (!state.ok()) return state.status();
+    old.header = (*state)->header();
+    if ((*state)->file().digest().empty() && options.progress) {
+      const std::string missing = etcd_file::WhatIsMissing(path, old.header.meta.last);
+      if (!missing.empty()) options.progress("warning: " + missing);
+    }
+    old.walk = [state = *state, lock = std::make_shared<etcd_file::DatabaseLock>(*std::move(lock))](
+                   const Visit& visit) { return state->Walk(visit); };
+    return old;
+  }
+  const auto file = std::make_shared<FileRows>(path);
+  // All of it is read before anything is made of it.
+  RETURN_IF_ERROR(file->Walk([](const auto&) { return Status::Ok(); }));
+  old.header = file->header();
+  old.walk = [file](const Visit& visit) { return file->Walk(visit); };
+  return old;
+}
+
+Result<RestoreReport> RestoreFrom(const OldState& old, const RestoreOptions& options) {
+  const std::string directory = WithoutSlash(options.config.data_dir);
+  const Part part(directory + ".part");
+  const Revision bump = BumpOf(options, old);
+  if (bump < 0 || old.header.revision > std::numeric_limits<Revision>::max() - bump) {
+    return Status::InvalidArgument("--bump-revision: the revision would be out of range");
+  }
+  RestoreReport report;
+  RETURN_IF_ERROR(Fill(part.path(), old, options, options.config, &report));
+  RETURN_IF_ERROR(MoveInPlace(part.path(), directory));
+  return report;
+}
 
 Result<RestoreReport> Restore(const RestoreOptions& options) {
   RETURN_IF_ERROR(CheckSelf(options.config));
   const std::string directory = WithoutSlash(options.config.data_dir);
   RETURN_IF_ERROR(CheckTarget(directory));
-  const Part part(directory + ".part");
   const Part scratch(directory + ".replay");
   Replay replay(options, scratch.path());
   if (!options.from_data_dir.empty()) RETURN_IF_ERROR(replay.Begin());
@@ -464,14 +461,7 @@ Result<RestoreReport> Restore(const RestoreOptions& options) {
                          : options.from_data_dir.empty()   ? FromFile(options)
                                                            : replay.Run();
   if (!old.ok()) return old.status();
-  const Revision bump = BumpOf(options, *old);
-  if (bump < 0 || old->header.revision > std::numeric_limits<Revision>::max() - bump) {
-    return Status::InvalidArgument("--bump-revision: the revision would be out of range");
-  }
-  RestoreReport report;
-  RETURN_IF_ERROR(Fill(part.path(), *old, options, options.config, &report));
-  RETURN_IF_ERROR(MoveInPlace(part.path(), directory));
-  return report;
+  return RestoreFrom(*old, options);
 }
 
 Result<RestoreRange> ShowRestoreRange(const RestoreOptions& options) {

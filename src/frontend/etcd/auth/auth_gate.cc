@@ -49,6 +49,7 @@ void AddOperations(Rules* rules) {
                                       "/etcdserverpb.Cluster/MemberUpdate",
                                       "/etcdserverpb.Cluster/MemberPromote",
                                       "/quoratepb.Cluster/MemberReplace",
+                                      "/quoratepb.Cluster/FinishUpgrade",
                                       "/etcdserverpb.Maintenance/Hash",
                                       "/etcdserverpb.Maintenance/HashKV",
                                       "/etcdserverpb.Maintenance/Defragment",

@@ -147,4 +147,20 @@ void ClusterService::MemberReplace(std::string_view message, const Reply& reply)
   ProposeNew<etcdserverpb::MemberAddResponse>(wiring_, std::move(replace), id, reply);
 }
 
+// Behind a barrier, for the backend judges it by who the members are now.
+void ClusterService::FinishUpgrade(std::string_view message, const Reply& reply) {
+  quoratepb::FinishUpgradeRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  const auto answer = [this, reply](const coord::CommandOutcome& outcome) {
+    quoratepb::FinishUpgradeResponse response;
+    FillHeader(wiring_.backend, 0, response.mutable_header());
+    response.set_feature_level(std::get<coord::RaiseFeatureLevelResponse>(outcome.body).level);
+    reply.Send(response);
+  };
+  WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply,
+               [this, level = wire.feature_level(), reply, answer] {
+                 ProposeThen(wiring_.backend, coord::RaiseFeatureLevel{level, {}}, reply, answer);
+               });
+}
+
 }  // namespace quorate::frontend::etcd

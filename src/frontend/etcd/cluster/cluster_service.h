@@ -1,4 +1,4 @@
-// etcdserverpb.Cluster, and quoratepb.Cluster, which has what etcd lacks: MemberReplace.
+// etcdserverpb.Cluster, and quoratepb.Cluster, which has what etcd lacks: MemberReplace, FinishUpgrade.
 //
 // Used by EtcdFrontend. Thread rule: the reactor's thread. Replies carry no revision, as etcd's.
 #pragma once
@@ -20,6 +20,7 @@ class ClusterService {
   void MemberUpdate(std::string_view message, const Reply& reply);
   void MemberPromote(std::string_view message, const Reply& reply);
   void MemberReplace(std::string_view message, const Reply& reply);
+  void FinishUpgrade(std::string_view message, const Reply& reply);
 
  private:
   ReplicaId NewId() const;

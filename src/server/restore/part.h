@@ -1,0 +1,27 @@
+// Part: a directory for unfinished work, which is removed however that ends. Used within restore/. One thread.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <system_error>
+#include <utility>
+
+namespace quorate::server {
+
+class Part {
+ public:
+  explicit Part(std::string path) : path_(std::move(path)) { Remove(); }
+  ~Part() { Remove(); }
+  Part(const Part&) = delete;
+  Part& operator=(const Part&) = delete;
+  const std::string& path() const { return path_; }
+
+ private:
+  void Remove() const {
+    std::error_code ignored;
+    std::filesystem::remove_all(path_, ignored);
+  }
+  const std::string path_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,229 @@
+#include "server/restore/recover.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <deque>
+#include <filesystem>
+#include <future>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include "env/posix/posix_disk.h"
+#include "replica/snapshot_directory.h"
+#include "server/directory/data_directory.h"
+#include "server/directory/keyspace.h"
+#include "server/directory/lineage.h"
+#include "server/directory/set_aside.h"
+#include "server/membership/join.h"
+#include "server/restore/part.h"
+#include "server/restore/restore_source.h"
+#include "wal/archive.h"
+
+namespace quorate::server {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr GroupId kGroup{1};
+constexpr std::uint64_t kLogReadBytes = 4 << 20;
+constexpr std::int64_t kMinuteNs = 60'000'000'000;
+
+// The engine never changes its tables, so they need no room a second time.
+Status CloneKeyspace(const std::string& from, const std::string& to) {
+  std::error_code error;
+  fs::create_directory(to, error);
+  if (error) return Status::Internal("cannot make " + to + ": " + error.message());
+  for (fs::recursive_directory_iterator at(from, error), end; !error && at != end; at.increment(error)) {
+    const fs::path target = to / at->path().lexically_relative(from);
+    if (at->path().extension() == ".sst" && ::link(at->path().c_str(), target.c_str()) == 0) continue;
+    at->is_directory(error) ? fs::create_directory(target, error) : fs::copy_file(at->path(), target, error);
+    if (error) break;
+  }
+  return error ? Status::Internal("cannot copy " + from + ": " + error.message()) : Status::Ok();
+}
+
+// All that a stopped member has, in a machine of its own below `scratch`.
+class Remains {
+ public:
+  Remains(env::Disk& disk, std::string directory, std::string scratch)
+      : disk_(disk), directory_(std::move(directory)), scratch_(std::move(scratch)) {}
+
+  Result<OldState> Gather(RecoverReport* report) {
+    Result<std::unique_ptr<wal::ArchiveReader>> log = wal::ArchiveReader::Open(disk_);
+    if (!log.ok()) return log.status();
+    log_ = *std::move(log);
+    range_ = log_->ranges()[kGroup];
+    RETURN_IF_ERROR(OpenState());
+    OldState old;
+    old.header.meta.ballot = range_.snapshot.ballot;
+    RETURN_IF_ERROR(Replay(&old.header));
+    if (!machine().applied() || machine().applied() < range_.snapshot.last) {
+      return Status::DataLoss(directory_ +
+                              " has no state that its log goes on from: recover another member, or restore a backup");
+    }
+    report->protocol = log_->identity().protocol;
+    report->old_cluster = old.header.cluster = log_->identity().cluster;
+    report->last = old.header.meta.last = machine().applied();
+    report->revision = old.header.revision = machine().revision();
+    report->term = old.header.meta.ballot.number;
+    report->last_wall_ns = old.header.created_wall_ns;
+    report->writes_in_last_minute = minute_.size();
+    report->unusable_entries = std::max(range_.last, report->last).value - report->last.value;
+    old.header.state_hash = machine().StateHash();
+    old.header.feature_level = machine().feature_level();
+    old.walk = [this](const Visit& visit) { return state_->Walk(visit); };
+    return old;
+  }
+  coord::Machine& machine() { return state_->machine(); }
+
+ private:
+  // As a start: the keyspace unless it is damaged, and over it a snapshot that the log has installed since.
+  Status OpenState() {
+    const std::string clone = scratch_ + "/clone";
+    if (disk_.Exists(Keyspace::kDirectory) && !disk_.Exists(Keyspace::kMarker)) {
+      RETURN_IF_ERROR(CloneKeyspace(directory_ + "/" + Keyspace::kDirectory, clone));
+    }
+    Result<std::unique_ptr<ReplayMachine>> opened = ReplayMachine::Open(clone);
+    if (opened.status().code() == StatusCode::kDataLoss) opened = ReplayMachine::Open(scratch_ + "/anew");
+    if (!opened.ok()) return opened.status();
+    state_ = *std::move(opened);
+    for (const std::uint64_t id : replica::ListSnapshots(disk_)) {
+      if (machine().applied() >= range_.snapshot.last) break;
+      RestoreOptions from;
+      from.file = directory_ + "/" + replica::SnapshotPath(id);
+      const Result<OldState> file = FromFile(from);
+      if (!file.ok() || file->header.meta.last <= machine().applied()) continue;
+      RETURN_IF_ERROR(state_->Install(file->header.meta.last, file->header.state_hash, file->walk));
+    }
+    return Status::Ok();
+  }
+
+  // Entries that the state has already are read for their times.
+  Status Replay(replica::SnapshotHeader* header) {
+    LogIndex next = machine().applied().Next();
+    if (range_.first) next = std::min(next, range_.first);
+    for (;;) {
+      const Result<std::vector<consensus::Entry>> entries = log_->ReadRun(kGroup, next, kLogReadBytes);
+      if (!entries.ok() || entries->empty()) return entries.status();
+      for (const consensus::Entry& entry : *entries) {
+        if (entry.index > machine().applied()) RETURN_IF_ERROR(state_->Apply(entry));
+        header->meta.ballot = entry.ballot;
+        const std::int64_t wall_ns = WallOf(entry);
+        if (wall_ns <= 0) continue;
+        header->created_wall_ns = wall_ns;
+        minute_.push_back(wall_ns);
+        while (minute_.front() < wall_ns - kMinuteNs) minute_.pop_front();
+      }
+      next = entries->back().index.Next();
+    }
+  }
+
+  env::Disk& disk_;
+  const std::string directory_;
+  const std::string scratch_;
+  std::unique_ptr<wal::ArchiveReader> log_;
+  wal::ArchiveRange range_;
+  std::unique_ptr<ReplayMachine> state_;
+  std::deque<std::int64_t> minute_;  // when the commands of the last one were made
+};
+
+void CallTheOthers(const std::vector<coord::MemberInfo>& table, RecoverReport* report) {
+  const auto votes = [&table](const Member& member) {
+    const auto learns = [&member](const coord::MemberInfo& row) {
+      return row.id == member.id && (row.learner || row.name.empty());
+    };
+    return std::any_of(table.begin(), table.end(), learns) ? 0 : 1;
+  };
+  std::vector<std::future<bool>> calls;
+  calls.reserve(report->others.size());
+  for (const Member& member : report->others) calls.push_back(std::async(std::launch::async, AnswersAt, member.peer));
+  int voters = votes(report->self);
+  int there = voters;
+  for (std::size_t i = 0; i < calls.size(); ++i) {
+    const Member& member = report->others[i];
+    voters += votes(member);
+    if (!calls[i].get()) continue;
+    there += votes(member);
+    report->answering.push_back(member.name.empty() ? member.peer.ToString() : member.name);
+  }
+  report->majority = 2 * there > voters;
+}
+
+// Root may mend a service's directory, and must leave nothing in it that the service cannot open.
+Status BecomeOwnerOf(const std::string& path) {
+  struct stat owner {};
+  if (::geteuid() != 0 || ::stat(path.c_str(), &owner) != 0 || owner.st_uid == 0) return Status::Ok();
+  if (::setgid(owner.st_gid) == 0 && ::setuid(owner.st_uid) == 0) return Status::Ok();
+  return Status::FailedPrecondition(path + " is another user's: run this command as that one");
+}
+
+// Up to the durable mark.
+Status Prepare(env::Disk& disk, const RecoverOptions& options, RecoverReport* report) {
+  const Result<ClusterFile> cluster = ReadClusterFile(disk);
+  if (!cluster.ok()) return cluster.status();
+  for (const Member& member : cluster->members) {
+    (member.id == cluster->self ? report->self : report->others.emplace_back()) = member;
+  }
+  if (!report->self.id)
+    return Status::FailedPrecondition(options.data_dir +
+                                      " does not say whose it is: start its member once with this build");
+  std::sort(report->others.begin(), report->others.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  const Part scratch(options.data_dir + "/recovery.scratch");
+  RETURN_IF_ERROR(disk.CreateDirectory("recovery.scratch"));
+  Remains remains(disk, options.data_dir, scratch.path());
+  const Result<OldState> old = remains.Gather(report);
+  if (!old.ok()) return old.status();
+  CallTheOthers(remains.machine().members(), report);
+  if (options.dry_run) return Status::Ok();
+  if (report->majority && !options.force) {
+    std::string with;
+    for (const std::string& name : report->answering) with.append(with.empty() ? " with " : " and ").append(name);
+    return Status::FailedPrecondition(
+        "no majority is lost: " + report->self.name + " is one" + (with.empty() ? " by itself" : with) +
+        ". Start it, and nothing is missing. Nothing was changed; --force gives the cluster up all the same");
+  }
+  RestoreOptions restore;
+  restore.bump = options.bump;
+  restore.config.name = report->self.name;
+  restore.config.data_dir = options.data_dir + "/" + kRecoveredDirectory;
+  restore.config.protocol = report->protocol;
+  restore.config.token = RecoveredToken(cluster->token, cluster->cluster);
+  restore.config.members = {report->self};
+  RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
+  RETURN_IF_ERROR(disk.SyncDirectory(""));
+  const Result<RestoreReport> restored = RestoreFrom(*old, restore);
+  if (restored.ok()) report->restored = *restored;
+  return restored.status();
+}
+
+}  // namespace
+
+Result<RecoverReport> Recover(const RecoverOptions& options) {
+  std::error_code error;
+  std::string mark = options.data_dir + "/cluster";
+  if (!fs::exists(mark, error)) mark = options.data_dir + "/" + kRecoveryFolder;
+  if (!fs::exists(mark, error)) {
+    return Status::NotFound(options.data_dir + (error ? ": " + error.message()
+                                                      : " is no member's data directory: it has no file \"cluster\""));
+  }
+  RETURN_IF_ERROR(BecomeOwnerOf(mark));
+  env::AsioExecutor executor;
+  const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(options.data_dir, executor);
+  if (!disk.ok()) return disk.status();
+  RETURN_IF_ERROR((*disk)->Lock("lock"));
+  const Result<std::optional<std::string>> earlier = FinishRecovery(**disk);
+  if (!earlier.ok()) return earlier.status();
+  if (*earlier)
+    return Status::FailedPrecondition("an earlier recovery was interrupted, and is complete now: start the member");
+  RecoverReport report;
+  RETURN_IF_ERROR(Prepare(**disk, options, &report));
+  const Result<std::optional<std::string>> folder = FinishRecovery(**disk);
+  if (!folder.ok()) return folder.status();
+  if (*folder) report.kept_in = options.data_dir + "/" + **folder;
+  return report;
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""Backups on a schedule, their proof, and the commands that a restore prints."""
+import json
+import shlex
+import subprocess
+
+from cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from mending import must, quorate
+
+
+def a_schedule_keeps_the_newest_and_outlasts_a_lost_majority():
+    with Cluster(2) as cluster:
+        folder, log = cluster.directory / "backups", cluster.directory / "schedule.log"
+        folder.mkdir()
+        old = {"quorate-20010101T000000Z.snap", "quorate-20010102T000000Z.snap", "quorate-20010101T120000Z.snap.part"}
+        foreign = {"quorate-before-the-move.snap", "quorate-29990101T000000Z.snap"}
+        for name in old | foreign:
+            (folder / name).touch()
+
+        def names():
+            return {path.name for path in folder.iterdir()}
+        must("put", "k", "v", at=cluster.members)
+        cluster.members[1].kill()
+        with open(log, "wb") as output:
+            schedule = subprocess.Popen([QUORATE, "snapshot", "save", "--to", folder, "--every", "1s", "--keep", "2", "--timeout", "1",
+                                         "--endpoints", cluster.endpoints], stdout=output, stderr=output)
+        try:
+            wait_for("a failure", lambda: "quorate snapshot save: " in log.read_text())
+            assert names() == old | foreign, "a member without a majority pushed a backup out"
+            cluster.members[1].start()
+            wait_for("the old ones to go", lambda: not names() & old)
+            schedule.terminate()
+            assert schedule.wait(timeout=PATIENCE_SECONDS) == 0
+        finally:
+            schedule.kill()
+        assert names() > foreign and len(names() - foreign) == 2, names()
+        for name in names() - foreign:
+            assert json.loads(must("snapshot", "verify", folder / name, "--json"))["keys"] == 1
+        for wrong in ((), ("f", "--to", folder), ("f", "--keep", "1"), ("--to", folder, "--keep", "0"), ("--to", folder, "--every", "0")):
+            assert quorate("snapshot", "save", *wrong, at=cluster.members).returncode == 2, wrong
+
+
+def a_backup_is_proved_and_restored_by_the_printed_commands():
+    with Cluster(1) as cluster, Cluster(2, protocol="zab", start=False) as restored:
+        folder, scratch = cluster.directory / "backups", cluster.directory / "scratch"
+        scratch.mkdir()
+        cluster.fill(9)  # more than is read at once
+        keys = (9 << 20) // 16_000
+        must("snapshot", "save", "--to", folder, at=cluster.members)
+        cluster.etcdctl("snapshot", "save", str(folder / "etcds.db"))
+        for source in (folder / "etcds.db", folder):
+            proof = json.loads(must("snapshot", "verify", source, "--scratch", scratch, "--json"))
+            assert (proof["keys"], proof["value_bytes"]) == (keys, keys * 16_000), proof
+        good = (folder / proof["file"]).read_bytes()
+        for bad in (b"", good[:-1], good[:5000] + bytes([good[5000] ^ 1]) + good[5001:]):
+            (folder / "bad").write_bytes(bad)
+            assert quorate("snapshot", "verify", folder / "bad", "--scratch", scratch).returncode == 1
+        assert not list(scratch.iterdir())
+        for member in restored.members:
+            said = must("snapshot", "restore", proof["file"], "--name", member.name, "--data-dir", restored.directory / "it's $here" / member.name,
+                        "--protocol", "zab", "--initial-cluster", ",".join(f"{m.name}={m.peer}" for m in restored.members))
+        for member, command in zip(restored.members, said.splitlines()[-2:]):
+            with open(member.log, "wb") as log:
+                member.process = subprocess.Popen([*shlex.split(command)[:-1], member.etcd], stderr=log)
+        assert len(must("get", "", "--prefix", "--keys-only", at=restored.members).split()) == keys
+
+
+run([a_schedule_keeps_the_newest_and_outlasts_a_lost_majority, a_backup_is_proved_and_restored_by_the_printed_commands])

@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+"""Addresses change, disks go, a majority is lost: the cluster is mended, and nobody votes who has forgotten what it promised."""
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+from unittest import mock
+
+from cluster import PATIENCE_SECONDS, Cluster, Member, free_ports, run, wait_for
+from mending import ask_for_users, listed, must, quorate, wait_for_words, well
+
+
+def with_a_key(cluster):
+    """The members' ids."""
+    must("put", "k", "v", at=cluster.members)
+    well(cluster.members)
+    return listed(cluster.members, "id")
+
+
+def has_the_key(member, *flags):
+    return must("get", "k", *flags, at=[member]) == "k\nv\n"
+
+
+def lose_disk(member):
+    member.kill()
+    shutil.rmtree(member.data_dir)
+
+
+def names_are_looked_up_anew():
+    with Cluster(3, start=False) as cluster:
+        library = cluster.directory / "names.so"
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).parent / "changing_names.c", "-ldl"], check=True)
+
+        def start(member, address, told):
+            (cluster.directory / f"{member.name}.test").write_text(told)
+            with mock.patch.dict(os.environ, LD_PRELOAD=str(library), CHANGING_NAMES=str(cluster.directory)):
+                member.start("--listen-peer", f"{address}:{member.peer.partition(':')[2]}")
+        for member in cluster.members:
+            member.peer = member.peer.replace("127.0.0.1", f"{member.name}.test")
+            start(member, "127.0.0.1", told="127.0.0.1")
+        ids = with_a_key(cluster)
+        for member in cluster.members:
+            member.kill()
+            member.log.unlink()
+        for member in cluster.members:  # in the morning, before the name service has heard of it
+            start(member, "127.0.0.2", told="127.0.0.1")
+        for member in cluster.members:
+            wait_for_words(member, "cannot connect")
+        for member in cluster.members:
+            (cluster.directory / f"{member.name}.test").write_text("127.0.0.2")
+        assert all(map(has_the_key, cluster.members)) and listed(cluster.members, "id") == ids
+
+
+def members_move_alone_and_all_at_once():
+    with Cluster(3) as cluster:
+        ids, members = with_a_key(cluster), cluster.members
+
+        def move(moving, addresses):
+            for member, address in zip(moving, addresses):
+                member.kill()
+                member.peer = address
+            for member in moving:
+                member.start("--advertise-peer", member.peer)
+            wait_for("the table to follow", lambda: listed(members, "peer_urls") == {m.name: [f"http://{m.peer}"] for m in members})
+            assert all(map(has_the_key, members)) and listed(members, "id") == ids
+        move(members[:1], [f"127.0.0.1:{free_ports(1)[0]}"])
+        move(members, [f"127.0.0.1:{port}" for port in free_ports(3)])
+        move(members, [member.peer for member in members[1:] + members[:1]])  # each gets another's
+        lose_disk(members[0])  # its list is no longer the one that the cluster began with
+        assert has_the_key(members[0].start())
+
+
+def an_empty_machine_finds_its_place_by_its_old_command():
+    with Cluster(3, flags=["--bcrypt-cost", "4"]) as cluster:
+        ids, (n1, n2, n3) = with_a_key(cluster), cluster.members
+        root = ask_for_users(cluster.members)
+        lose_disk(n1)
+        n1.start()
+        well(cluster.members, *root)
+        lose_disk(n2)  # from here on nothing works without the new n1's vote
+        must("member", "replace", "n2", *root, at=[n1])
+        n2.start()
+        well(cluster.members, *root)
+        now = listed(cluster.members, "id", *root)
+        assert {name: now[name] == ids[name] for name in now} == {"n1": False, "n2": False, "n3": True}, now
+        n3.kill()
+        assert has_the_key(n2, *root)
+
+
+def two_empty_machines_are_no_majority_and_an_old_disk_may_come_back():
+    with Cluster(3) as cluster:
+        ids, (_, n2, n3) = with_a_key(cluster), cluster.members
+        n2.kill()
+        disk = n2.data_dir.rename(cluster.directory / "unmounted")
+        lose_disk(n3)
+        wait_for("n1 to know that it is alone", lambda: not int(cluster.members[0].status()["leader"], 16))
+        for member in (n2.start(), n3.start()):
+            wait_for_words(member, "which takes a majority")
+            assert not (member.data_dir / "wal").exists()
+        lose_disk(n2)
+        disk.rename(n2.data_dir)
+        n2.start()
+        assert has_the_key(n3) and listed([n3], "id")["n3"] != ids["n3"]
+
+
+def an_empty_machine_that_starts_first_does_not_keep_the_old_id():
+    with Cluster(3) as cluster:
+        ids, (n1, n2, n3) = with_a_key(cluster), cluster.members
+        n1.kill()
+        n2.kill()
+        lose_disk(n3)
+        n3.log.unlink()
+        wait_for_words(n3.start(), "is serving")
+        n1.start()
+        n2.start()
+        well(cluster.members)
+        assert has_the_key(n3) and listed([n3], "id")["n3"] != ids["n3"]
+
+
+def a_second_machine_does_not_push_a_running_member_out():
+    with Cluster(3) as cluster:
+        ids = with_a_key(cluster)
+        twin = Member(cluster, 2, free_ports(3))
+        twin.data_dir, twin.log = cluster.directory / "twin", cluster.directory / "twin.log"
+        try:
+            assert twin.start("--listen-peer", twin.peer).process.wait(timeout=PATIENCE_SECONDS) == 2
+        finally:
+            twin.process.kill()
+        assert "has started before" in twin.log_text() and listed(cluster.members, "id") == ids
+
+
+def recover(member, *flags):
+    return json.loads(must("recover", "--data-dir", member.data_dir, "--json", *flags))
+
+
+def content(directory):
+    return {path.relative_to(directory): hash(path.read_bytes()) for path in directory.rglob("*") if path.is_file() and path.name != "lock"}
+
+
+def a_survivor_goes_on_and_the_others_do_not_come_back_as_they_were():
+    with Cluster(3) as cluster:
+        with_a_key(cluster)
+        n1, n2, n3 = cluster.members
+        n1.kill(signal.SIGTERM)  # so its keyspace has one key, and only its log the other
+        n1.start()
+        n3.kill()  # what is acknowledged now is on n1's disk
+        must("put", "logged", "too", at=[n1])
+        n3.start()
+        before = n1.status()
+        assert "uses this directory" in quorate("recover", "--data-dir", n1.data_dir).stderr
+        n1.kill()
+        held = content(n1.data_dir)
+        must("put", "missed", "it", at=[n2])
+        refused = quorate("recover", "--data-dir", n1.data_dir)
+        assert refused.returncode == 1 and "no majority is lost" in refused.stderr, refused
+        highest = n2.status()["revision"]
+        n2.kill()
+        lose_disk(n3)
+        assert not recover(n1, "--dry-run")["recovered"] and content(n1.data_dir) == held
+        report = recover(n1)
+        assert report["old_revision"] >= before["revision"] and report["writes_in_last_minute"] > 0 and report["last_write"], report
+        assert content(pathlib.Path(report["kept_in"])) == held
+        assert must("get", "", "--prefix", at=[n1.start()]).split() == ["k", "v", "logged", "too"]
+        after = n1.status()
+        assert after["cluster_id"] == report["cluster_id"] != before["cluster_id"] and after["revision"] > highest
+        for member in (n2, n3):
+            wait_for_words(member.start(), f"quorate member add {member.name} --peer {member.peer}")
+            assert not (member.data_dir / "cluster").exists()
+            must("member", "add", member.name, "--peer", member.peer, at=[n1])
+            well([n1])
+        assert (n2.data_dir / "set-back-1/wal").is_dir()
+        n1.kill()
+        assert has_the_key(n2) and must("get", "missed", at=[n2]) == ""
+
+
+def a_recovery_takes_what_is_left_wherever_it_is():
+    with Cluster(1) as cluster:
+        member = cluster.members[0]
+        with_a_key(cluster)
+        member.kill(signal.SIGTERM)
+        shutil.rmtree(member.data_dir / "keyspace")
+        first = recover(member, "--force")  # from the log alone
+        second = recover(member, "--force")  # from a snapshot that was never loaded
+        assert second["old_revision"] == first["revision"] and second["old_cluster_id"] == first["cluster_id"]
+        assert has_the_key(member.start("--listen-peer", member.peer))
+        member.kill(signal.SIGTERM)
+        shutil.rmtree(member.data_dir / "snapshots")
+        if os.geteuid() == 0:
+            cluster.directory.chmod(0o755)
+            subprocess.run(["chown", "-R", "12345", member.data_dir], check=True)
+        recover(member, "--force")  # from the keyspace
+        assert len({path.stat().st_uid for path in member.data_dir.rglob("*")}) == 1, "its service could not open all of it"
+        assert has_the_key(member.start("--listen-peer", member.peer))
+        assert "is no member's data directory" in quorate("recover", "--data-dir", cluster.directory / "typo").stderr
+
+
+run([names_are_looked_up_anew, members_move_alone_and_all_at_once, an_empty_machine_finds_its_place_by_its_old_command,
+     two_empty_machines_are_no_majority_and_an_old_disk_may_come_back, an_empty_machine_that_starts_first_does_not_keep_the_old_id,
+     a_second_machine_does_not_push_a_running_member_out, a_survivor_goes_on_and_the_others_do_not_come_back_as_they_were,
+     a_recovery_takes_what_is_left_wherever_it_is])
