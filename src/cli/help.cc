@@ -22,7 +22,7 @@ struct CommandGroup {
 };
 // What is in none stands under "More".
 constexpr CommandGroup kCommandGroups[] = {
-    {"Servers", " serve local kubernetes "},
+    {"Servers", " serve local kubernetes upgrade recover "},
     {"Keys", " get put del txn watch compact kv dtx "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member move-leader alarm defrag "},
