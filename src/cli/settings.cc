@@ -63,6 +63,8 @@ std::string InMs(std::uint64_t ns) {
 
 // What holds of a flag that was not given, beside the others; empty: nothing.
 std::string Standard(const FlagSpec& spec, const server::ServeConfig& config) {
+  if (spec.name == "name") return config.name;
+  if (spec.name == "data-dir") return config.data_dir;
   if (spec.name == "heartbeat-interval") return InMs(config.heartbeat_ns);
   if (spec.name == "election-timeout") return InMs(config.election_ns);
   if (spec.name == "listen-etcd" && config.listen_etcd.empty()) return {};
@@ -108,6 +110,10 @@ Status FillSettings(const std::string& file, Settings* settings) {
       settings->flags.*spec.field = found->second;
       settings->origins[spec.name] = file;
     }
+  }
+  if (!settings->flags.zoo_cfg.empty()) {  // it has defaults of its own for these
+    if (!settings->origins.contains("name")) settings->flags.name.clear();
+    if (!settings->origins.contains("data-dir")) settings->flags.data_dir.clear();
   }
   return Status::Ok();
 }

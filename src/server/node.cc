@@ -45,6 +45,7 @@
 #include "server/process/service_manager.h"
 #include "server/reactors/reactors.h"
 #include "server/status/leader_report.h"
+#include "server/zookeeper/ensemble/first_start.h"
 #include "server/zookeeper/port.h"
 #include "server/zookeeper/settings.h"
 #include "store/engine_rocksdb/rocks_engine.h"
@@ -89,6 +90,7 @@ class Node {
     if (!keys.ok()) return keys.status();
     jwt_keys_ = *std::move(keys);
     RETURN_IF_ERROR(CheckDatabases(config_));
+    if (config_.zookeeper) RETURN_IF_ERROR(zookeeper::FindOutWhetherToJoin(&config_));
     Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config_.data_dir, executor_);
     if (!disk.ok()) return disk.status();
     disk_ = *std::move(disk);
@@ -255,6 +257,7 @@ class Node {
     if (!request) {
       answer.refusal = "the question is of a version that member " + config_.name + " does not understand";
     } else {
+      if (zookeeper_) zookeeper_->NoteJoiner(request->peer);
       answer =
           AnswerJoin(*request, {config_.cluster, config_.token, std::string(consensus::ProtocolName(config_.protocol)),
                                 machine().feature_level(), host_->backend().members()});
@@ -475,8 +478,9 @@ class Node {
 
   Status OpenZooKeeper() {
     if (!config_.zookeeper) return Status::Ok();
-    Result<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
-        {config_, *host_, *metered_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors()});
+    Result<std::unique_ptr<zookeeper::Port>> port =
+        zookeeper::Port::Open({config_, *host_, *metered_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors(),
+                               [this] { return Linked(); }});
     if (!port.ok()) return InFlag("listen-zookeeper", port.status());
     zookeeper_ = *std::move(port);
     return Status::Ok();
@@ -493,7 +497,8 @@ class Node {
             peer_times_,
             *frontend_,
             *recovery_,
-            *reactors_};
+            *reactors_,
+            [this] { return zookeeper_ ? zookeeper_->Metrics() : std::string(); }};
   }
 
   // Who the others are, and how they are.

@@ -2,8 +2,10 @@
 quorate_protocol_test(zookeeper.back_to_back raft back_to_back_test.py)
 quorate_protocol_test(zookeeper.sessions raft sessions_test.py)
 quorate_process_test(zookeeper.bad_input bad_input_test.py)
+quorate_process_test(zookeeper.words words_test.py)
+quorate_protocol_test(zookeeper.zoo_cfg raft zoo_cfg_test.py)
 # Debian's Python has kazoo.
 quorate_protocol_command(zookeeper.clients raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/clients_test.py)
-foreach(suite sessions bad_input clients)
+foreach(suite sessions bad_input clients zoo_cfg)
   quorate_labelled_test(zookeeper.${suite}_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py --slow)
 endforeach()

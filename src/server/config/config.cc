@@ -11,6 +11,7 @@
 #include "base/quantities.h"
 #include "frontend/json/writer.h"
 #include "server/config/compaction_flags.h"
+#include "server/zookeeper/ensemble/zoo_cfg.h"
 #include "server/zookeeper/settings.h"
 
 namespace quorate::server {
@@ -199,27 +200,24 @@ Result<std::vector<Member>> ParseInitialCluster(const ServeFlags& flags, const S
   return members;
 }
 
-Status SetZooKeeper(const ServeFlags& flags, ServeConfig* config) {
-  if (flags.listen_zookeeper.empty() && flags.zookeeper.empty()) return Status::Ok();
+Status SetZooKeeper(const ServeFlags& flags, zookeeper::Properties properties, ServeConfig* config) {
+  if (flags.listen_zookeeper.empty() && flags.zookeeper.empty() && flags.zoo_cfg.empty()) return Status::Ok();
   std::vector<HostPort> listen;
   for (const std::string_view text : SplitList(flags.listen_zookeeper)) {
     const Result<HostPort> address = ParseAddress(text);
     if (!address.ok()) return FlagError("listen-zookeeper", address.status().message());
     listen.push_back(*address);
   }
-  zookeeper::Properties properties;
-  properties.SetAll(flags.zookeeper, "--zookeeper");
   Result<zookeeper::Settings> settings = zookeeper::ReadSettings(std::move(listen), std::move(properties));
   if (settings.ok()) config->zookeeper = std::make_shared<const zookeeper::Settings>(*std::move(settings));
   return settings.status();
 }
 
 Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
-  RETURN_IF_ERROR(SetZooKeeper(flags, config));
   if (!flags.listen_consul.empty()) {
     return FlagError("listen-consul", "this build has no Consul port; leave the flag out");
   }
-  const bool none_named = flags.listen_etcd.empty() && flags.listen_admin.empty();
+  const bool none_named = flags.listen_etcd.empty() && flags.listen_admin.empty() && flags.zoo_cfg.empty();
   const bool mixed = flags.listen_etcd.find("https://") != std::string::npos;
   Result<std::vector<ClientAddress>> etcd =
       ParseClientUrls("listen-etcd", none_named ? kDefaultEtcd : flags.listen_etcd, config->etcd_tls, mixed);
@@ -570,7 +568,10 @@ Status CheckSelf(const ServeConfig& config) {
   return FlagError("initial-cluster", "has no member called " + config.name + " (--name)");
 }
 
-Result<ServeConfig> Validate(const ServeFlags& flags) {
+namespace {
+
+// With what a zoo.cfg adds to the flags.
+Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties properties) {
   ServeConfig config;
   if (flags.name.empty()) return FlagError("name", "must not be empty");
   if (flags.data_dir.empty()) return FlagError("data-dir", "must not be empty");
@@ -582,6 +583,7 @@ Result<ServeConfig> Validate(const ServeFlags& flags) {
   if (!protocol.ok()) return FlagError("protocol", protocol.status().message());
   config.protocol = *protocol;
   RETURN_IF_ERROR(SetTls(flags, &config));
+  RETURN_IF_ERROR(SetZooKeeper(flags, std::move(properties), &config));
   const Result<std::int64_t> quota = ParseQuota(flags.quota_backend_bytes);
   if (!quota.ok()) return quota.status();
   config.quota_bytes = *quota;
@@ -601,6 +603,14 @@ Result<ServeConfig> Validate(const ServeFlags& flags) {
   RETURN_IF_ERROR(SetTiming(flags, &config));
   RETURN_IF_ERROR(SetLog(flags, &config));
   return config;
+}
+
+}  // namespace
+
+Result<ServeConfig> Validate(const ServeFlags& flags) {
+  ServeFlags whole = flags;
+  Result<zookeeper::Properties> properties = zookeeper::GatherProperties(&whole);
+  return properties.ok() ? ValidateWhole(whole, *std::move(properties)) : properties.status();
 }
 
 }  // namespace quorate::server

@@ -27,6 +27,8 @@ const std::vector<FlagSpec>& MemberFlags() {
        "for ZooKeeper's clients, who expect port 2181"},
       {"zookeeper", &Flags::zookeeper, Kind::kList, Group::kMember, "KEY=VALUE,...", "", "",
        "settings of that port, by their names in zoo.cfg; may be repeated"},
+      {"zoo-cfg", &Flags::zoo_cfg, Kind::kText, Group::kMember, "FILE", "", "",
+       "ZooKeeper's file, for members, data directory and ports; no etcd or admin port opens unless it is named"},
       {"protocol", &Flags::protocol, Kind::kText, Group::kCluster, "NAME", "raft", "",
        "raft, paxos or zab; the same on all members, for good", kCommon},
       {"initial-cluster", &Flags::initial_cluster, Kind::kList, Group::kCluster, "NAME=HOST:PORT,...", "", "",

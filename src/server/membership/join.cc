@@ -250,4 +250,19 @@ Status AskToJoin(ServeConfig* config) {
   }
 }
 
+Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members) {
+  const Result<std::shared_ptr<env::TlsContext>> tls =
+      config.peer_tls.enabled() ? env::TlsContext::Open(config.peer_tls) : std::shared_ptr<env::TlsContext>();
+  if (!tls.ok()) return Status::InvalidArgument("--peer-cert-file: " + tls.status().message());
+  const std::string request =
+      EncodeJoinRequest({config.name, config.advertise_peer, std::string(consensus::ProtocolName(config.protocol)),
+                         coord::kFeatureLevelMax});
+  std::vector<JoinAnswer> answers;
+  for (const HostPort& member : members) {
+    Result<JoinAnswer> answer = Question(member, tls->get()).Ask(request);
+    if (answer.ok()) answers.push_back(*std::move(answer));
+  }
+  return answers;
+}
+
 }  // namespace quorate::server

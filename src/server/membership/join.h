@@ -57,5 +57,7 @@ std::vector<Member> AddressesOf(const std::vector<coord::MemberInfo>& members);
 // (FAILED_PRECONDITION), unless it was set back and waits for its replacement in the table
 // (server/directory/set_aside.h). INVALID_ARGUMENT: the flags named nobody to ask, or no address of this member.
 Status AskToJoin(ServeConfig* config);
+// The same question, which binds nobody: the answers of those who give one.
+Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members);
 
 }  // namespace quorate::server

@@ -1,6 +1,5 @@
 #include "server/metrics/etcd_metrics.h"
 
-#include <dirent.h>
 #include <google/protobuf/descriptor.h>
 #include <sys/resource.h>
 
@@ -20,6 +19,7 @@
 #include "env/posix/sync_times.h"
 #include "frontend/etcd/http/http_endpoints.h"
 #include "frontend/etcd/wiring.h"
+#include "server/process/descriptors.h"
 
 namespace quorate::server {
 namespace {
@@ -188,16 +188,6 @@ void AddCalls(const Reactors& reactors, Exposition* out) {
   const net::MethodMetrics& watch = methods["/etcdserverpb.Watch/Watch"];
   const std::uint64_t open = watch.started - std::accumulate(watch.ended.begin(), watch.ended.end(), std::uint64_t{0});
   out->Gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches.", static_cast<double>(open));
-}
-
-std::uint64_t OpenFiles() {
-  DIR* directory = ::opendir("/proc/self/fd");
-  if (directory == nullptr) return 0;
-  std::uint64_t entries = 0;
-  while (::readdir(directory) != nullptr) ++entries;
-  ::closedir(directory);
-  constexpr std::uint64_t kNotFiles = 3;  // ".", "..", and the directory itself
-  return entries - kNotFiles;
 }
 
 void AddProcess(Exposition* out) {

@@ -172,7 +172,7 @@ std::string RenderMetrics(const MetricsSources& sources) {
   AddProcess(&exposition);
   sources.recovery.AddMetrics(&exposition);
   AddEtcdMetrics(sources, &exposition);
-  return exposition.Take();
+  return exposition.Take() + sources.zookeeper();
 }
 
 }  // namespace quorate::server

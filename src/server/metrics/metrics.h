@@ -32,6 +32,7 @@ struct MetricsSources {
   const frontend::etcd::EtcdFrontend& frontend;
   RecoveryReport& recovery;
   const Reactors& reactors;
+  std::function<std::string()> zookeeper;  // the text of that port
 };
 
 std::string RenderMetrics(const MetricsSources& sources);

@@ -1,5 +1,6 @@
 #include "server/process/descriptors.h"
 
+#include <dirent.h>
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -35,6 +36,16 @@ std::uint64_t RaiseDescriptorLimit() {
     if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
   }
   return limit.rlim_cur;
+}
+
+std::uint64_t OpenFiles() {
+  DIR* directory = ::opendir("/proc/self/fd");
+  if (directory == nullptr) return 0;
+  std::uint64_t entries = 0;
+  while (::readdir(directory) != nullptr) ++entries;
+  ::closedir(directory);
+  constexpr std::uint64_t kNotFiles = 3;  // ".", "..", and the directory itself
+  return entries - kNotFiles;
 }
 
 }  // namespace quorate::server

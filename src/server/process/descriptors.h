@@ -22,4 +22,6 @@ DescriptorPlan PlanDescriptors(std::uint64_t limit, std::size_t edges = 0);
 // Raises the soft limit to the hard one; the limit that is then in force.
 std::uint64_t RaiseDescriptorLimit();
 
+std::uint64_t OpenFiles();  // of this process, now
+
 }  // namespace quorate::server

@@ -4,11 +4,16 @@
 #include <utility>
 #include <vector>
 
+#include "base/log.h"
 #include "frontend/zookeeper/service.h"
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
+#include "server/zookeeper/ensemble/reconfig.h"
 #include "server/zookeeper/settings.h"
 #include "server/zookeeper/socket.h"
+#include "server/zookeeper/words/figures.h"
+#include "server/zookeeper/words/http_ports.h"
+#include "server/zookeeper/words/words.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -26,7 +31,13 @@ class OpenPort final : public Port {
     for (const auto& acceptor : acceptors_) acceptor->Close();
   }
 
+  std::string Metrics() const override { return PrometheusText(facts_); }
+  void NoteJoiner(const env::HostPort& peer) override { reconfig_.NoteJoiner(peer); }
+
   Status Start() {
+    const std::string& passed_over = settings_.ensemble.passed_over;
+    if (!passed_over.empty()) LogInfo("these keys mean nothing here, and are passed over: " + passed_over);
+    RETURN_IF_ERROR(http_.Open());
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
     return Status::Ok();
   }
@@ -34,6 +45,7 @@ class OpenPort final : public Port {
  private:
   frontend::zookeeper::Options ServiceOptions() const {
     frontend::zookeeper::Options options = settings_.service;
+    options.server_id = roster_.OwnId();
     options.leaderless_ns = std::max(options.leaderless_ns, kElectionsWaitedFor * around_.config.election_ns);
     if (options.connections_max == 0 || options.connections_max > around_.descriptors) {
       options.connections_max = around_.descriptors;
@@ -43,6 +55,8 @@ class OpenPort final : public Port {
 
   frontend::zookeeper::Hooks MakeHooks() {
     frontend::zookeeper::Hooks hooks;
+    hooks.answer_word = [this](std::string_view sent) { return AnswerWord(facts_, sent); };
+    if (settings_.ensemble.reconfig_enabled) hooks.reconfigure = std::bind_front(&Reconfig::Run, &reconfig_);
     return hooks;
   }
 
@@ -60,7 +74,11 @@ class OpenPort final : public Port {
 
   const Surroundings around_;
   const Settings& settings_;
+  Roster roster_{around_};
+  Reconfig reconfig_{around_, roster_};
   frontend::zookeeper::Service service_;
+  Facts facts_{around_, service_, roster_};
+  HttpPorts http_{around_.reactor, facts_};
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
 };
 

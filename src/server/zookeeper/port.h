@@ -4,7 +4,10 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <set>
+#include <string>
 
 #include "base/result.h"
 #include "coord/backend.h"
@@ -26,11 +29,15 @@ class Port {
     const env::Clock& clock;
     env::Random& random;
     std::size_t descriptors = 0;  // for connections
+    std::function<std::set<ReplicaId>()> linked;
   };
 
   // REQUIRES config.zookeeper. It serves until it is destroyed.
   static Result<std::unique_ptr<Port>> Open(const Surroundings& around);
   virtual ~Port() = default;
+
+  virtual std::string Metrics() const = 0;                 // in Prometheus's format, under ZooKeeper's names
+  virtual void NoteJoiner(const env::HostPort& peer) = 0;  // somebody there asks to become a member
 };
 
 }  // namespace quorate::server::zookeeper

@@ -53,9 +53,11 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   Settings settings;
   settings.listen = std::move(listen);
   ReadTimes(properties, &settings);
-  properties.Take("4lw.commands.whitelist");
+  settings.words = ReadWords(properties, settings.listen);
+  settings.ensemble = ReadEnsemble(properties);
   ReadLimits(properties, &settings.service);
   ReadFeatures(properties, &settings.service);
+  PassOverTheRest(properties, &settings.ensemble);
   for (const auto& [key, value] : properties.all()) {
     if (!value.taken) properties.Refuse(key, "no such setting; docs/compat/zookeeper.md lists them");
   }

@@ -8,7 +8,9 @@
 
 #include "env/posix/host_port.h"
 #include "frontend/zookeeper/options.h"
+#include "server/zookeeper/ensemble/ensemble_settings.h"
 #include "server/zookeeper/properties.h"
+#include "server/zookeeper/words/words_settings.h"
 
 namespace quorate::server::zookeeper {
 
@@ -20,6 +22,9 @@ struct Settings {
   std::uint64_t tick_ms = 2'000;
 
   std::uint64_t reap_every_ms = 60'000;
+
+  WordsSettings words;
+  EnsembleSettings ensemble;
 };
 
 // INVALID_ARGUMENT names the key, where it stands and what is wrong.

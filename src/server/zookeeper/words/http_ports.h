@@ -1,0 +1,31 @@
+// HttpPorts: the two ports on which a ZooKeeper speaks HTTP: AdminServer's, and that of its Prometheus provider. As
+// there, they ask nobody who they are; they show no znode's data.
+//
+// Owned by Port. Thread rule: the home reactor's thread.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "base/result.h"
+#include "net/reactor.h"
+#include "server/zookeeper/words/facts.h"
+
+namespace quorate::server::zookeeper {
+
+class HttpPorts {
+ public:
+  HttpPorts(net::Reactor& reactor, Facts& facts);
+  ~HttpPorts();
+
+  Status Open();  // those that the settings ask for; it may be tried again
+
+ private:
+  class One;
+
+  net::Reactor& reactor_;
+  Facts& facts_;
+  std::vector<std::unique_ptr<One>> open_;
+};
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,214 @@
+#!/usr/bin/env python3
+"""Members that start from a zoo.cfg, /zookeeper/config, and reconfig."""
+import json
+import shutil
+import socket
+import subprocess
+
+from servers import PATIENCE_SECONDS, Quorate, Server, cluster, free_ports, run, same, wait_for
+from words_test import get, monitor
+import wire as zk
+from wire import Error
+
+SETTINGS = {"admin.enableServer": "false", "4lw.commands.whitelist": "*", "maxSessionTimeout": 600_000, "initLimit": 10}
+RECONFIG = {**SETTINGS, "reconfigEnabled": "true", "DigestAuthenticationProvider.superDigest": zk.digest("super:secret")}
+THREE = "".join(f"server.{n}=127.0.0.{n}:2888:3888\n" for n in (1, 2, 3))  # only ever checked, never started
+
+
+class FileServer(Server):
+    greeting_seconds = PATIENCE_SECONDS
+    role = "participant"
+
+    @property
+    def line(self):
+        port = int(self.peer.split(":")[1]) - self.cluster.settings.get("peerPortOffset", 0)
+        return f"server.{self.name[1:]}=127.0.0.1:{port}:3888:{self.role};{self.address}"
+
+    def write(self, text):
+        self.data_dir.mkdir(exist_ok=True)
+        (self.data_dir / "myid").write_text(self.name[1:] + "\n")
+        (self.data_dir / "zoo.cfg").write_bytes(text.replace("DIR", str(self.data_dir)).encode())
+        return [self.binary, "serve", "--zoo-cfg", self.data_dir / "zoo.cfg", "--protocol", self.cluster.protocol, *self.cluster.flags]
+
+    def start(self, *extra):
+        lines = ["dataDir=DIR", *(f"{key}={value}" for key, value in self.cluster.settings.items()), *(one.line for one in self.cluster.members)]
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen([*self.write("\n".join(lines)), *extra], stdout=log, stderr=log)
+        return self
+
+    def starts_as_joiner(self):
+        """During an election nobody tells it that there is a cluster."""
+        self.start()
+        wait_for("it to decide", lambda: "waits to be added" in self.log_text() or "is serving" in self.log_text())
+        if "waits to be added" in self.log_text():
+            return True
+        self.kill()
+        shutil.rmtree(self.data_dir)
+        self.log.unlink()
+        return False
+
+    def check(self, text, *extra):
+        done = subprocess.run([*self.write(text), "--check-config", *extra], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+        return done.returncode, (done.stdout + done.stderr).replace("\n# ", " ").replace(str(self.data_dir), "DIR")
+
+    def leads(self):
+        return monitor(self).get("server_state") == "leader"
+
+    def ask(self, request, login=True):
+        """Until there is an answer: an election closes connections."""
+        def attempt():
+            with self.connect() as client:
+                if login:
+                    client.ok(zk.add_auth("digest", b"super:secret"))
+                reply = client.current(request)
+                return reply.error != Error.RECONFIG_IN_PROGRESS and reply
+        return wait_for(f"an answer to {request}", attempt)
+
+    def await_config(self, members):
+        """Its version."""
+        def attempt():
+            *lines, version = self.ask(zk.get_data("/zookeeper/config")).value[0].decode().split("\n")
+            return lines == [member.line for member in members] and int(version.removeprefix("version="), 16)
+        return wait_for(f"{[member.line for member in members]} in /zookeeper/config", attempt)
+
+    def change(self, request, members):
+        wait_for(f"{request} to be done", lambda: self.ask(request).error == Error.OK)
+        return self.await_config(members)
+
+
+class FromFiles(Quorate):
+    server = FileServer
+
+    def newcomer(self, role="participant"):
+        self.members.append(FileServer(self, len(self.members)))
+        self.members[-1].role = role
+        return self.members[-1]
+
+    def await_figures(self, **figures):
+        wait_for(f"a leader with {figures}", lambda: {(key, str(value)) for key, value in figures.items()} <= monitor(self.leader()).items())
+
+
+def says(outcome, status, *words):
+    assert outcome[0] == status and all(word in outcome[1] for word in words), f"{words}: {outcome}"
+
+
+def files_as_people_save_them():
+    with FromFiles(1, start=False) as servers:
+        member = servers.members[0]
+        plain = "dataDir=DIR\nclientPort=2181\n" + THREE
+        expected = member.check(plain)
+        says(expected, 0, "member n1, of ", "ZooKeeper on 0.0.0.0:2181", "peers on 127.0.0.1:2888", "DIR/quorate", "no admin port")
+        assert "etcd on" not in expected[1]
+        (member.data_dir / "dynamic").write_text(THREE.replace("3888", "3888:participant;2181"))
+        for text in ["\ufeff" + plain.replace("\n", "\r\n"), plain.replace("\n", "\r"), plain.replace("=", " : "), plain.replace("=", "\t"),
+                     plain.replace("\n", " \n\n  "), plain.replace(":", "\\:"), plain.replace("2181", "21\\\n   \\u00381"), plain + "\\",
+                     "clientPort=1\n! a\n# b \\\n" + plain.strip(), plain.replace("3888", "3888:PARTICIPANT;0.0.0.0:2181"),
+                     plain.replace("3888", "3888|[::1]:2889:3889"), "dataDir=DIR\ndynamicConfigFile=DIR/dynamic",
+                     plain + "group.1=1\ngroup.2=2\ngroup.3=3\nweight.1=9", plain + "group.1=1:2:3\nweight.1=3\nweight.2=2\nweight.3=2",
+                     plain + "server.4=[::1]:1:2\ngroup.1=1:2:3:4\nweight.4=0", plain + "snapCount=5\naudit.enable=false"]:
+            same((text, member.check(text)), (text, expected))
+        says(member.check(plain, "--zookeeper", "clientPort=7,myid=2,peerPortOffset=10"), 0, "member n2", "0.0.0.0:7", "127.0.0.2:2898")
+        says(member.check(plain, "--data-dir", "quorate.data", "--listen-zookeeper", "[::1]:9"), 0, " quorate.data", "on [::1]:9")
+        says(member.check(plain, "--initial-cluster", "n1=127.0.0.1:5,n2=127.0.0.1:6"), 0, "peers on 127.0.0.1:5")
+        says(member.check(plain.replace("127.0.0.1", "0.0.0.0")), 0, "peers on 0.0.0.0:2888")
+        for more, why in [("tickTime=2s", "zoo.cfg:6: tickTime"), ("server.4=a:1", "zoo.cfg:6: server.4"), ("server.x=a:1:2", "server.x"),
+                          ("server.4=a:1:2:judge", "server.4"), ("server.1=a:1:2;2182", "clientPort"), ("myid=9", "no server.9"),
+                          ("group.1=1:2:3\nweight.2=5", "weight.2"), ("group.1=1:2\ngroup.2=3", "majority"), ("group.1=1:2", "no group"),
+                          ("server.4=a:1:2:observer\nserver.5=b:1:2:observer", "one observer"), ("peerPortOffset=65000", "65535"),
+                          ("admin.forceHttps=true", "admin.forceHttps"), ("quorum.auth.serverRequireSasl=true", "serverRequireSasl"),
+                          ("dataDir=DIR/none", "none/myid"), ("dataDir=", "no dataDir"), ("clientPort=0", "no port"),
+                          ("dynamicConfigFile=DIR", "cannot read DIR")]:
+            says(member.check(plain + more), 2, why)
+        says(member.check(plain, "--zookeeper", "tikTime=1"), 2, "tikTime: no such setting")
+
+
+def old_data_is_neither_hidden_nor_touched():
+    with FromFiles(1, RECONFIG, start=False) as servers:
+        member = servers.members[0]
+        old = member.data_dir / "version-2"
+        old.mkdir(parents=True)
+        (old / "log.1").write_text("ZKLG")
+        same(member.start().process.wait(PATIENCE_SECONDS), 2)
+        assert "awaitImport=true" in member.log_text() and not (member.data_dir / "quorate").exists()
+        member.start("--zookeeper", "awaitImport=false").connect().ok(zk.create("/kept"))
+        member.kill()
+        same(member.start().ask(zk.exists("/kept")).error, Error.OK)
+        same(member.ask(zk.reconfig(None, "1")).error, Error.UNIMPLEMENTED)
+        assert "tickTime=3000\nmaxClientCnxns=60\n" in zk.word(member.address, "conf") and "passed over: initLimit" in member.log_text()
+        same({file.name: file.read_text() for file in old.iterdir()}, {"log.1": "ZKLG"})
+        member.kill()
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            member.start("--zookeeper", f"admin.enableServer=true,admin.serverAddress=127.0.0.1,admin.serverPort={taken.getsockname()[1]}")
+            same(member.process.wait(PATIENCE_SECONDS), 2)
+        assert "admin.serverPort: " in member.log_text()
+
+
+def the_config_follows_the_members():
+    """Three of them share AdminServer's default port."""
+    with FromFiles(3, {**SETTINGS, "peerPortOffset": 1000, "admin.enableServer": "true", "admin.serverAddress": "127.0.0.1"}, start=False) as servers:
+        first, second, third = servers.members
+        observer, elsewhere = servers.newcomer("observer").start(), f"127.0.0.1:{free_ports(1)[0]}"
+        first.start("--listen-etcd", first.etcd, "--zookeeper", f"admin.serverPort={first.admin.split(':')[1]}")
+        second.start()
+        third.start("--listen-zookeeper", elsewhere).address = elsewhere
+        observer.await_config(servers.members)
+        servers.await_figures(synced_followers=2, synced_observers=1, quorum_size=3)
+        wait_for("the observer to say so", lambda: "Mode: observer\n" in zk.word(observer.address, "srvr"))
+        voters = wait_for("the voters", lambda: json.loads(get(first.admin, "/commands/voting_view")).get("current_config"))
+        same((list(voters), voters["2"]["client_address"]), (["1", "2", "3"], second.address))
+        same(first.ask(zk.reconfig(None, "4")).error, Error.RECONFIG_DISABLED)
+
+        def removed():
+            subprocess.run([cluster.QUORATE, "member", "remove", "n4", "--endpoints", first.etcd], capture_output=True, timeout=PATIENCE_SECONDS)
+            return observer.process.poll() is not None
+        wait_for("the observer to be removed", removed)
+        second.await_config([first, second, third])
+
+
+def reconfig_changes_the_members():
+    with FromFiles(3, RECONFIG) as servers:
+        first, second, third = servers.members
+        version = first.await_config(servers.members)
+        fourth, fifth = servers.newcomer(), servers.newcomer("observer")
+        for request, error in [(zk.reconfig("nonsense", None, None, version + 1), Error.BAD_VERSION), (zk.reconfig("nonsense"), Error.BAD_ARGUMENTS),
+                               (zk.reconfig(fourth.line.split(";")[0]), Error.BAD_ARGUMENTS), (zk.reconfig(None, "x"), Error.BAD_ARGUMENTS),
+                               (zk.reconfig(None, "2,3"), Error.BAD_ARGUMENTS), (zk.reconfig(None, None, "a=b"), Error.BAD_ARGUMENTS),
+                               (zk.reconfig(fourth.line, "2,3"), Error.NEW_CONFIG_NO_QUORUM), (zk.reconfig(fifth.line), Error.NO_AUTH)]:
+            same((request, first.ask(request, login=False).error), (request, error))
+        same(first.ask(zk.reconfig(third.line.replace("participant", "observer"))).error, Error.BAD_ARGUMENTS)
+        same(first.await_config([first, second, third]), version)
+        first.ask(zk.create("/kept", b"all along"))
+
+        wait_for("the joiner to wait", fourth.starts_as_joiner)
+        assert second.change(zk.reconfig(f"{fourth.line}, {fifth.line}"), servers.members) > version
+        fifth.start()
+        servers.await_figures(synced_followers=3, synced_observers=1)
+
+        fifth.role = "participant"
+        third.kill()
+        fourth.change(zk.reconfig(None, None, f"{fourth.line},{fifth.line}"), [fourth, fifth])
+        for gone in (first, second):
+            gone.process.wait(PATIENCE_SECONDS)
+        fourth.kill()
+        fourth.start().await_config([fourth, fifth])  # from a file that is out of date
+        same(fifth.ask(zk.get_data("/kept")).value[0], b"all along")
+
+
+def one_grows_to_three_and_leaves():
+    with FromFiles(1, {**RECONFIG, "standaloneEnabled": "false"}) as servers:
+        first = servers.members[0]
+        first.await_config([first])
+        second, third = servers.newcomer().start("--join"), servers.newcomer().start("--join")
+        version = first.change(zk.reconfig(f"{second.line},{third.line}"), servers.members)
+        servers.await_figures(synced_followers=2)
+        first.ask(zk.set_acl("/zookeeper/config", zk.OPEN))
+        with first.connect() as client:
+            data, stat = client.ok(zk.reconfig(None, "1", None, version))
+        same((data.decode(), stat.version), (f"{second.line}\n{third.line}\nversion={stat.mzxid:x}", -1))
+        first.process.wait(PATIENCE_SECONDS)
+        third.await_config([second, third])
+
+
+if __name__ == "__main__":
+    run([files_as_people_save_them, old_data_is_neither_hidden_nor_touched, the_config_follows_the_members, reconfig_changes_the_members],
+        [one_grows_to_three_and_leaves])
