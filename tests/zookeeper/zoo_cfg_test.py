@@ -209,6 +209,25 @@ def one_grows_to_three_and_leaves():
         third.await_config([second, third])
 
 
+def kazoo_reconfigures_and_of_three_at_once_one_wins():
+    from kazoo.client import KazooClient  # the slow tests run in Debian's Python
+    with FromFiles(3, RECONFIG, flags=["--election-timeout", "5s"]) as servers:
+        voters = list(servers.members)
+        version = voters[0].await_config(voters)
+        clients, rivals = [member.connect() for member in voters], [servers.newcomer("observer") for _ in voters]
+        for client in clients:
+            client.ok(zk.add_auth("digest", b"super:secret"))
+        for client, rival in zip(clients, rivals):
+            client.send(zk.reconfig(rival.line, None, None, version))
+        winner, = [rival for client, rival in zip(clients, rivals) if client.reply().error == Error.OK]
+        version = voters[0].await_config([*voters, winner])
+        kazoo = KazooClient(voters[1].address, PATIENCE_SECONDS, auth_data=[("digest", "super:secret")])
+        kazoo.start(PATIENCE_SECONDS)
+        same(kazoo.server_version(), (3, 8, 0))
+        same(kazoo.reconfig(None, winner.name[1:], None, version)[0].decode().split("\n")[:-1], [member.line for member in voters])
+        kazoo.stop()
+
+
 if __name__ == "__main__":
     run([files_as_people_save_them, old_data_is_neither_hidden_nor_touched, the_config_follows_the_members, reconfig_changes_the_members],
-        [one_grows_to_three_and_leaves])
+        [one_grows_to_three_and_leaves, kazoo_reconfigures_and_of_three_at_once_one_wins])
