@@ -50,6 +50,7 @@
 #include "server/process/service_manager.h"
 #include "server/reactors/reactors.h"
 #include "server/status/leader_report.h"
+#include "server/zookeeper/ensemble/first_start.h"
 #include "server/zookeeper/port.h"
 #include "server/zookeeper/settings.h"
 #include "store/engine_rocksdb/rocks_engine.h"
@@ -95,6 +96,7 @@ class Node {
     if (!keys.ok()) return keys.status();
     jwt_keys_ = *std::move(keys);
     RETURN_IF_ERROR(CheckDatabases(config_));
+    if (config_.zookeeper) RETURN_IF_ERROR(zookeeper::FindOutWhetherToJoin(&config_));
     early_port_.emplace(config_);
     Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config_.data_dir, executor_);
     if (!disk.ok()) return disk.status();
@@ -231,7 +233,11 @@ class Node {
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config_.peer_tls);
     if (!tls.ok()) return tls.status();
     options.tls = *std::move(tls);
-    options.on_join = [this](std::string_view request) { return reception_->Answer(request); };
+    options.on_join = [this](std::string_view request) {
+      const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
+      if (joiner && zookeeper_) zookeeper_->NoteJoiner(joiner->peer);
+      return reception_->Answer(request);
+    };
     Result<std::unique_ptr<env::TcpTransport>> transport =
         env::TcpTransport::Open(executor_, random_, std::move(options));
     if (!transport.ok()) return transport.status();
@@ -493,8 +499,9 @@ class Node {
 
   Status OpenZooKeeper() {
     if (!config_.zookeeper) return Status::Ok();
-    Result<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
-        {config_, *host_, *metered_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors()});
+    Result<std::unique_ptr<zookeeper::Port>> port =
+        zookeeper::Port::Open({config_, *host_, *metered_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors(),
+                               [this] { return Linked(); }});
     if (!port.ok()) return InFlag("listen-zookeeper", port.status());
     zookeeper_ = *std::move(port);
     return Status::Ok();
@@ -522,7 +529,8 @@ class Node {
             *frontend_,
             *recovery_,
             *reactors_,
-            [this] { return pulse_->Own(); }};
+            [this] { return pulse_->Own(); },
+            [this] { return zookeeper_ ? zookeeper_->Metrics() : std::string(); }};
   }
 
   // Who the others are, and how they are.

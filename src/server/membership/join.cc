@@ -337,4 +337,18 @@ bool AnswersAt(const HostPort& peer) {
   return question.Ask(EncodeClaim({}), DecodeStanding).ok() || question.heard();
 }
 
+Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members) {
+  const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config.peer_tls);
+  if (!tls.ok()) return tls.status();
+  const std::string request =
+      EncodeJoinRequest({config.name, config.advertise_peer, std::string(consensus::ProtocolName(config.protocol)),
+                         coord::kFeatureLevelMax});
+  std::vector<JoinAnswer> answers;
+  for (const HostPort& member : members) {
+    Result<JoinAnswer> answer = Question(member, tls->get()).Ask(request, DecodeJoinAnswer);
+    if (answer.ok()) answers.push_back(*std::move(answer));
+  }
+  return answers;
+}
+
 }  // namespace quorate::server

@@ -80,6 +80,8 @@ std::vector<Member> AddressesOf(const std::vector<coord::MemberInfo>& members);
 // Without config->join it is one of several first members. It asks the others once, and stays that unless one says that
 // the cluster has begun: then it joins, and waits if it has yet to be added.
 Status AskToJoin(ServeConfig* config);
+// The same question, which binds nobody: the answers of those who give one.
+Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members);
 
 // Whether a member's process answers at this peer address, with TLS or without. Blocks.
 bool AnswersAt(const HostPort& peer);

@@ -36,6 +36,7 @@ struct MetricsSources {
   RecoveryReport& recovery;
   const Reactors& reactors;
   std::function<health::Vitals()> vitals = nullptr;
+  std::function<std::string()> zookeeper = nullptr;  // the text of that port
 };
 
 std::string RenderMetrics(const MetricsSources& sources);
