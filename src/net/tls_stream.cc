@@ -236,6 +236,9 @@ std::string TlsStream::protocol() const {
 std::string TlsStream::certificate_name() const {
   return impl_->certificate_name();
 }
+const X509* TlsStream::certificate() const {
+  return impl_->session().certificate();
+}
 std::string TlsStream::failure() const {
   return impl_->session().failure();
 }

@@ -35,6 +35,7 @@ class TlsStream final : public Stream {
   std::string protocol() const override;
   std::string certificate_name() const override;
   std::string failure() const override;
+  const X509* certificate() const;  // the other end's, verified; or null
 
  private:
   class Impl;

@@ -136,6 +136,10 @@ bool NamesHost(const X509* certificate, const std::string& host) {
   return false;
 }
 
+bool NamesMember(const X509* certificate, const std::string& host) {
+  return HostsOf(certificate).empty() ? SameName(CommonName(certificate), host) : NamesHost(certificate, host);
+}
+
 std::string HostsOf(const X509* certificate) {
   const NamesPtr names = AlternativeNames(certificate);
   std::string text;

@@ -23,6 +23,7 @@ struct CertificateRules {
   ChainRules chain;
   std::string name;
   std::string host;
+  bool members = false;
 };
 
 // Of one connection.
@@ -74,12 +75,12 @@ bool Allows(const std::string& names, Fits fits) {
 
 CertificateRefusal JudgeNames(const CertificateRules& rules, const std::string& dialled, const X509* own) {
   const std::string name = QuotedSubject(own);
-  if (!dialled.empty() && !NamesHost(own, dialled)) {
+  if (!dialled.empty() && !(rules.members ? NamesMember : NamesHost)(own, dialled)) {
     const std::string hosts = HostsOf(own);
+    const char* const none = rules.members ? "it has none" : "it has none, and its common name does not count";
     return {X509_V_ERR_HOSTNAME_MISMATCH,
             name + " does not name " + dialled + " among its subject alternative names (" +
-                (hosts.empty() ? "it has none, and its common name does not count" : hosts) +
-                "): issue it anew with that name, or use one that it has"};
+                (hosts.empty() ? none : hosts) + "): issue it anew with that name, or use one that it has"};
   }
   const bool allowed = Allows(rules.name, [&](const std::string& one) { return CommonName(own) == one; }) &&
                        Allows(rules.host, [&](const std::string& one) { return NamesHost(own, one); });
@@ -113,6 +114,7 @@ Status SetCertificateRules(const TlsOptions& options, SSL_CTX* context) {
   auto rules = std::make_unique<CertificateRules>();
   rules->name = options.allowed_name;
   rules->host = options.allowed_host;
+  rules->members = options.hosts == TlsOptions::Hosts::kMembers;
   rules->chain.trusted = options.ca_file;
   if (!options.revoked_file.empty()) {
     rules->chain.revoked = ReadRevoked(options.revoked_file);

@@ -89,6 +89,10 @@ void PeerConnection::DialTls(TlsContext& context, const std::string& host) {
   tls_->session = context.Dial(tls_->wire, host);
 }
 
+const X509* PeerConnection::certificate() const {
+  return tls_ == nullptr ? nullptr : tls_->session->certificate();
+}
+
 void PeerConnection::StartReading() {
   if (tls_ == nullptr) return Read();
   boost::system::error_code ignored;

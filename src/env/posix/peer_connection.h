@@ -60,6 +60,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   // Before StartReading.
   void AcceptTls(TlsContext& context);
   void DialTls(TlsContext& context, const std::string& host);
+  const X509* certificate() const;  // the other end's, verified; or null
 
   void StartReading();  // in the form of a handshake until SwitchTo
   void SwitchTo(std::uint8_t version, std::size_t payload_max);

@@ -23,21 +23,6 @@ Status InFile(std::string_view what, const std::string& path, const std::string&
   return Bad(std::string(what) + " " + path + ": " + why);
 }
 
-Result<std::string> ReadWhole(const std::string& path) {
-  const auto failed = [] { return Bad("cannot be read: " + std::string(std::strerror(errno))); };
-  errno = 0;
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"), &std::fclose);
-  if (file == nullptr) return errno == ENOENT ? Bad("cannot be read: no such file") : failed();
-  std::string text;
-  char buffer[16 << 10];
-  while (const std::size_t n = std::fread(buffer, 1, sizeof buffer, file.get())) {
-    text.append(buffer, n);
-    if (text.size() > kFileBytesMax) return Bad("cannot be read: it is far too long");
-  }
-  if (std::ferror(file.get()) != 0) return failed();
-  return text;
-}
-
 std::string_view Trim(std::string_view line) {
   const std::size_t first = line.find_first_not_of(kBlanks);
   if (first == std::string_view::npos) return {};
@@ -59,6 +44,21 @@ std::string LastError() {
 }
 
 }  // namespace
+
+Result<std::string> ReadWholeFile(const std::string& path) {
+  const auto failed = [] { return Bad("cannot be read: " + std::string(std::strerror(errno))); };
+  errno = 0;
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"), &std::fclose);
+  if (file == nullptr) return errno == ENOENT ? Bad("cannot be read: no such file") : failed();
+  std::string text;
+  char buffer[16 << 10];
+  while (const std::size_t n = std::fread(buffer, 1, sizeof buffer, file.get())) {
+    text.append(buffer, n);
+    if (text.size() > kFileBytesMax) return Bad("cannot be read: it is far too long");
+  }
+  if (std::ferror(file.get()) != 0) return failed();
+  return text;
+}
 
 Result<std::string> TidyPem(std::string_view text) {
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
@@ -89,7 +89,7 @@ Result<std::string> TidyPem(std::string_view text) {
 }
 
 Result<std::string> ReadPemFile(std::string_view what, const std::string& path) {
-  Result<std::string> text = ReadWhole(path);
+  Result<std::string> text = ReadWholeFile(path);
   if (text.ok()) text = TidyPem(*text);
   if (!text.ok()) return InFile(what, path, text.status().message());
   return text;

@@ -26,6 +26,9 @@ using CertificatePtr = std::unique_ptr<X509, OpensslDeleter>;
 using RevokedPtr = std::unique_ptr<X509_CRL, OpensslDeleter>;
 using KeyPtr = std::unique_ptr<EVP_PKEY, OpensslDeleter>;
 
+// Of any form. INVALID_ARGUMENT does not name the file.
+Result<std::string> ReadWholeFile(const std::string& path);
+
 // What OpenSSL can read of `text`. INVALID_ARGUMENT says in what other form it is, and how to change that.
 Result<std::string> TidyPem(std::string_view text);
 

@@ -12,6 +12,7 @@
 #include "base/codec.h"
 #include "base/log.h"
 #include "env/posix/asio_executor.h"
+#include "env/posix/certificate_names.h"
 #include "env/posix/peer_connection.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/tcp_dial.h"
@@ -164,11 +165,12 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   void Drop(Session& session);
   void OnDeadline(Session& session);
 
+  Status CheckCertificate(const Session& session, ReplicaId sender) const;
   void OnHello(Session& session, const PeerFrame& frame);
   void OnJoin(Session& session, const PeerFrame& frame);
   void OnWelcome(Session& session, const PeerFrame& frame);
   bool YieldsTo(Peer& peer, const PeerHello& hello);
-  void Reject(Session& session, PeerRejection reason, const PeerHello& theirs);
+  void Reject(Session& session, PeerRejection reason, const PeerHello& theirs, const std::string& detail = {});
   void OnRejected(const Session& session, PeerRejection reason);
   void Complain(PeerRejection reason, const Session& session, const PeerHello& theirs, const std::string& detail = "");
   void Promote(Session& session);
@@ -522,9 +524,29 @@ Peer& TcpTransport::Impl::PeerOf(const Session& session, ReplicaId sender) {
   return peer;
 }
 
+// Of who calls: a CA signs for more machines than the members. Who would be a guest needs some member's host.
+Status TcpTransport::Impl::CheckCertificate(const Session& session, ReplicaId sender) const {
+  const X509* const shown = session.connection->certificate();
+  if (shown == nullptr || options_.tls->options().hosts != TlsOptions::Hosts::kMembers) return Status::Ok();
+  const auto found = peers_.find(sender);
+  if (found == peers_.end() && removed_.contains(sender)) return Status::Ok();  // it is only told so
+  const bool listed = found != peers_.end() && !found->second.guest;
+  for (const auto& [id, peer] : peers_) {
+    if ((listed ? id == sender : !peer.guest) && NamesMember(shown, peer.address.host)) return Status::Ok();
+  }
+  return Status::InvalidArgument(
+      "its certificate " + QuotedSubject(shown) + " does not name " +
+      (listed ? found->second.address.host + ", its host" : "any host") +
+      " in the member list. If the list has changed while this member was away, start this one once with "
+      "ssl.quorum.hostnameVerification=false");
+}
+
 void TcpTransport::Impl::OnHello(Session& session, const PeerFrame& frame) {
   const auto hello = DecodePeerHello(frame.payload.view());
   if (!hello) return Reject(session, PeerRejection::kMalformed, {});
+  if (const Status named = CheckCertificate(session, hello->sender); !named.ok()) {
+    return Reject(session, PeerRejection::kTls, *hello, named.message());
+  }
   const auto seen = [this](ReplicaId member) { return SeenOf(member); };
   if (auto reason = CheckPeerHello(MyHello(nullptr), *hello, seen)) {
     // It was removed because it was set back: another may have seen to that before it could be told.
@@ -588,8 +610,9 @@ void TcpTransport::Impl::OnWelcome(Session& session, const PeerFrame& frame) {
   Promote(session);
 }
 
-void TcpTransport::Impl::Reject(Session& session, PeerRejection reason, const PeerHello& theirs) {
-  Complain(reason, session, theirs);
+void TcpTransport::Impl::Reject(Session& session, PeerRejection reason, const PeerHello& theirs,
+                                const std::string& detail) {
+  Complain(reason, session, theirs, detail);
   session.stage = Stage::kRejected;
   session.peer = nullptr;
   session.connection->Send(PeerFrameKind::kReject, Bytes(EncodePeerReject(reason)));

@@ -17,6 +17,7 @@
 #include "env/posix/certificate_chain.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/certificate_rules.h"
+#include "env/posix/key_store.h"
 #include "env/posix/pem_file.h"
 #include "env/posix/self_signed.h"
 
@@ -126,13 +127,38 @@ Status LoadCertificate(const TlsOptions& options, const std::vector<CertificateP
   return Status::Ok();
 }
 
+// A store holds other certificates too, in any order.
+Status LoadKeyStore(const std::string& path, const std::string& password, SSL_CTX* context) {
+  const Result<KeyStore> store = ReadKeyStore("key store", path, password);
+  if (!store.ok()) return store.status();
+  if (store->key == nullptr) {
+    return Status::InvalidArgument("key store " + path + ": it has no private key that the password opens");
+  }
+  for (const CertificatePtr& own : store->certificates) {
+    if (X509_check_private_key(own.get(), store->key.get()) != 1) continue;
+    ForgetKeyUsage(own.get());
+    if (SSL_CTX_use_cert_and_key(context, own.get(), store->key.get(), nullptr, 1) != 1) return NotShown(path);
+    AddChain(own.get(), store->certificates, context);
+    return Status::Ok();
+  }
+  ERR_clear_error();
+  return Status::InvalidArgument("key store " + path + ": it has no certificate for its key");
+}
+
+Result<std::vector<CertificatePtr>> ReadAuthorities(const TlsOptions& options) {
+  if (!options.stores) return ReadCertificates("CA", options.ca_file);
+  Result<KeyStore> store = ReadKeyStore("trust store", options.ca_file, options.stores->trust_store);
+  if (!store.ok()) return store.status();
+  return std::move(store->certificates);
+}
+
 Status LoadFiles(const TlsOptions& options, SSL_CTX* context) {
   if (options.self_signed) UseSelfSignedCertificate(context);
   std::vector<CertificatePtr> authorities;
   if (options.ca_file.empty()) {
     SSL_CTX_set_default_verify_paths(context);
   } else {
-    Result<std::vector<CertificatePtr>> read = ReadCertificates("CA", options.ca_file);
+    Result<std::vector<CertificatePtr>> read = ReadAuthorities(options);
     if (!read.ok()) return read.status();
     authorities = std::move(read).value();
   }
@@ -140,6 +166,7 @@ Status LoadFiles(const TlsOptions& options, SSL_CTX* context) {
     CHECK(X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get()) == 1);
     SSL_CTX_add_client_CA(context, authority.get());
   }
+  if (options.stores) return LoadKeyStore(options.certificate_file, options.stores->key_store, context);
   return options.certificate_file.empty() ? Status::Ok() : LoadCertificate(options, authorities, context);
 }
 
@@ -182,8 +209,10 @@ class FileContext final : public TlsContext {
 
   std::unique_ptr<TlsSession> Accept(TlsWire& wire) override {
     SSL* const ssl = NewSsl();
-    const bool wants = options_.client_cert_auth || !options_.ca_file.empty();
-    SSL_set_verify(ssl, wants ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE, nullptr);
+    const bool wants =
+        (options_.client_cert_auth || !options_.ca_file.empty()) && options_.asks != TlsOptions::Asks::kNever;
+    const int insists = options_.asks == TlsOptions::Asks::kInsists ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
+    SSL_set_verify(ssl, wants ? SSL_VERIFY_PEER | insists : SSL_VERIFY_NONE, nullptr);
     return std::make_unique<TlsSession>(ssl, wire, true);
   }
 
@@ -191,7 +220,7 @@ class FileContext final : public TlsContext {
     SSL* const ssl = NewSsl();
     const bool verifies = !options_.skip_verify && !options_.self_signed;
     SSL_set_verify(ssl, verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
-    ExpectHost(ssl, host);
+    if (options_.hosts != TlsOptions::Hosts::kNobody) ExpectHost(ssl, host);
     boost::system::error_code not_numeric;
     boost::asio::ip::make_address(host, not_numeric);
     if (not_numeric) SSL_set_tlsext_host_name(ssl, host.substr(0, host.find_last_not_of('.') + 1).c_str());

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -31,6 +32,17 @@ struct TlsOptions {
   bool only_tls13 = false;
   std::string ciphers;       // of TLS 1.2, in OpenSSL's words; empty: those that HTTP/2 allows
   bool self_signed = false;  // shows a certificate that it makes for itself, and takes any from whom it dials
+
+  // With these the files are stores as Java has them (key_store.h), and the key is in certificate_file.
+  struct Passwords {
+    std::string key_store, trust_store;
+  };
+  std::optional<Passwords> stores;
+  enum class Asks { kInsists, kPolitely, kNever };  // for the certificate of who is accepted, where there is a CA
+  Asks asks = Asks::kInsists;
+  // Whose certificate must name its host. kMembers: also that of a member who calls, and both by NamesMember.
+  enum class Hosts { kDialled, kMembers, kNobody };
+  Hosts hosts = Hosts::kDialled;
 
   bool enabled() const { return self_signed || !certificate_file.empty(); }
 };

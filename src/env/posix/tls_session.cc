@@ -246,10 +246,12 @@ std::string TlsSession::protocol() const {
   return std::string(reinterpret_cast<const char*>(name), length);
 }
 
+const X509* TlsSession::certificate() const {
+  return established_ && SSL_get_verify_mode(ssl_) != SSL_VERIFY_NONE ? SSL_get0_peer_certificate(ssl_) : nullptr;
+}
+
 std::string TlsSession::certificate_name() const {
-  X509* const certificate = SSL_get0_peer_certificate(ssl_);
-  if (!established_ || certificate == nullptr || SSL_get_verify_mode(ssl_) == SSL_VERIFY_NONE) return {};
-  return CommonName(certificate);
+  return certificate() == nullptr ? "" : CommonName(certificate());
 }
 
 }  // namespace quorate::env

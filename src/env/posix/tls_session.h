@@ -14,6 +14,7 @@
 #include <string_view>
 
 typedef struct ssl_st SSL;
+typedef struct x509_st X509;
 
 namespace quorate::env {
 
@@ -58,8 +59,9 @@ class TlsSession {
   bool established() const { return established_; }
   // What ALPN agreed on; empty: nothing.
   std::string protocol() const;
-  // The common name of the other end's certificate, if it was asked for one and it was verified.
-  std::string certificate_name() const;
+  // The other end's, if it was asked for one and it was verified; else null.
+  const X509* certificate() const;
+  std::string certificate_name() const;  // its common name
   const std::string& failure() const { return failure_; }
   // The other end does not speak TLS at all; what it said first, a few bytes of it.
   bool plain() const { return plain_; }

@@ -1,0 +1,140 @@
+#include "env/posix/key_store.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/pkcs12.h>
+#include <openssl/sha.h>
+
+#include <memory>
+#include <utility>
+
+#include "base/codec.h"
+
+namespace quorate::env {
+namespace {
+
+constexpr std::string_view kJksMagic{"\xfe\xed\xfe\xed\0\0\0\2", 8};
+constexpr std::string_view kJksSealWords = "Mighty Aphrodite";  // the format's own
+constexpr std::size_t kJksKeyEntry = 1;
+constexpr std::size_t kHashBytes = SHA_DIGEST_LENGTH;
+
+Status WrongPassword() {
+  return Status::InvalidArgument("the password is wrong, or the file is damaged");
+}
+
+Status Convert(const std::string& why) {
+  return Status::InvalidArgument(why +
+                                 ": convert it with Java 17 or later: keytool -importkeystore -srckeystore FILE "
+                                 "-destkeystore NEW.p12 -deststoretype PKCS12");
+}
+
+template <class Value>
+Value* Decode(Value* (*decode)(Value**, const unsigned char**, long), std::string_view der) {
+  const auto* at = reinterpret_cast<const unsigned char*>(der.data());
+  return decode(nullptr, &at, std::ssize(der));
+}
+
+std::string Sha1(const std::string& bytes) {
+  std::string hash(kHashBytes, '\0');
+  SHA1(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(),
+       reinterpret_cast<unsigned char*>(hash.data()));
+  return hash;
+}
+
+std::string InUtf16(const std::string& text) {
+  int length = 0;
+  unsigned char* const wide = OPENSSL_utf82uni(text.c_str(), -1, nullptr, &length);
+  if (wide == nullptr) return {};
+  std::string bytes(wide, wide + length - 2);  // without the zero at its end
+  OPENSSL_free(wide);
+  return bytes;
+}
+
+std::size_t Number(Reader& in, int bytes) {
+  std::size_t number = 0;
+  for (; bytes > 0; --bytes) number = number << 8 | in.Get8();
+  return number;
+}
+
+// A salt, the key under a chain of hashes that begins with the salt, and a hash of the key.
+KeyPtr OpenJksKey(std::string_view der, const std::string& secret) {
+  const std::unique_ptr<X509_SIG, void (*)(X509_SIG*)> info(Decode(d2i_X509_SIG, der), X509_SIG_free);
+  if (info == nullptr) return nullptr;
+  const ASN1_OCTET_STRING* octets = nullptr;
+  X509_SIG_get0(info.get(), nullptr, &octets);
+  const std::string sealed(octets->data, octets->data + octets->length);
+  if (sealed.size() < 2 * kHashBytes) return nullptr;
+  std::string pad = sealed.substr(0, kHashBytes);
+  std::string key = sealed.substr(kHashBytes, sealed.size() - 2 * kHashBytes);
+  for (std::size_t i = 0; i < key.size(); ++i) {
+    if (i % kHashBytes == 0) pad = Sha1(pad.insert(0, secret));
+    key[i] = static_cast<char>(key[i] ^ pad[i % kHashBytes]);
+  }
+  return KeyPtr(sealed.ends_with(Sha1(secret + key)) ? Decode(d2i_AutoPrivateKey, key) : nullptr);
+}
+
+Result<KeyStore> ParseJks(std::string_view file, const std::string& password) {
+  const std::string secret = InUtf16(password);
+  KeyStore store;
+  Reader in(file.substr(kJksMagic.size()));
+  for (std::size_t entries = Number(in, 4); entries > 0 && in.ok(); --entries) {
+    const bool has_key = Number(in, 4) == kJksKeyEntry;
+    in.GetRaw(Number(in, 2) + 8);  // its alias and its time
+    KeyPtr key = has_key ? OpenJksKey(in.GetRaw(Number(in, 4)), secret) : nullptr;
+    if (store.key == nullptr) store.key = std::move(key);
+    for (std::size_t chain = has_key ? Number(in, 4) : 1; chain > 0 && in.ok(); --chain) {
+      in.GetRaw(Number(in, 2));  // "X.509"
+      if (store.certificates.emplace_back(Decode(d2i_X509, in.GetRaw(Number(in, 4)))) == nullptr) in.Fail();
+    }
+  }
+  if (!in.ok()) return Status::InvalidArgument("the file is damaged");
+  file.remove_suffix(in.rest().size());
+  // Certificates can be read without a password, and people rely on it.
+  if (!password.empty() && in.rest() != Sha1(std::string(secret).append(kJksSealWords).append(file)))
+    return WrongPassword();
+  return store;
+}
+
+Result<KeyStore> ParsePkcs12(std::string_view file, const std::string& password) {
+  const std::unique_ptr<PKCS12, void (*)(PKCS12*)> whole(Decode(d2i_PKCS12, file), PKCS12_free);
+  if (whole == nullptr) return Convert("it is neither PEM nor PKCS12 nor JKS");
+  EVP_PKEY* key = nullptr;
+  STACK_OF(X509)* all = nullptr;
+  if (PKCS12_parse(whole.get(), password.c_str(), &key, nullptr, &all) != 1) {
+    if (ERR_GET_REASON(ERR_peek_last_error()) == PKCS12_R_MAC_VERIFY_FAILURE) return WrongPassword();
+    return Convert("its cipher is too old (RC2), or its key has a password of its own");
+  }
+  KeyStore store{KeyPtr(key), {}};
+  while (X509* const next = sk_X509_shift(all)) store.certificates.emplace_back(next);
+  sk_X509_free(all);
+  return store;
+}
+
+Result<KeyStore> ReadPem(std::string_view what, const std::string& path, std::string password) {
+  const Result<std::string> text = ReadPemFile(what, path);
+  if (!text.ok()) return text.status();
+  Result<std::vector<CertificatePtr>> all = ReadCertificates(what, path);
+  if (!all.ok()) return all.status();
+  const std::unique_ptr<BIO, OpensslDeleter> in(BIO_new_mem_buf(text->data(), static_cast<int>(text->size())));
+  KeyPtr key(PEM_read_bio_PrivateKey(in.get(), nullptr, nullptr, password.data()));
+  ERR_clear_error();
+  return KeyStore{std::move(key), *std::move(all)};
+}
+
+}  // namespace
+
+Result<KeyStore> ReadKeyStore(std::string_view what, const std::string& path, const std::string& password) {
+  const auto bad = [&](const std::string& why) {
+    return Status::InvalidArgument(std::string(what) + " " + path + ": " + why);
+  };
+  const Result<std::string> file = ReadWholeFile(path);
+  if (!file.ok()) return bad(file.status().message());
+  if (file->find('\0') == std::string::npos || file->starts_with("\xff\xfe")) return ReadPem(what, path, password);
+  Result<KeyStore> store = file->starts_with(kJksMagic) ? ParseJks(*file, password) : ParsePkcs12(*file, password);
+  ERR_clear_error();
+  if (!store.ok()) return bad(store.status().message());
+  if (store->certificates.empty()) return bad("there is no certificate in it");
+  return store;
+}
+
+}  // namespace quorate::env
