@@ -11,6 +11,7 @@
 #include "server/config/config_file.h"
 #include "server/config/secrets.h"
 #include "server/etcd_file/advice.h"
+#include "server/zookeeper/auth/access.h"
 
 namespace quorate::cli {
 namespace {
@@ -150,7 +151,7 @@ Result<std::string> CheckSettings(const Settings& settings) {
     const std::string value = given ? settings.flags.*spec.field : Standard(spec, *config);
     if (value.empty()) continue;
     BeginGroup(spec, &group, &out);
-    std::string line = Assignment(spec, value);
+    std::string line = Assignment(spec, spec.name == "zookeeper" ? server::zookeeper::WithoutSecrets(value) : value);
     line.resize(std::max(line.size() + 1, kOriginColumn), ' ');
     out += line + "# " + (given ? origin->second : "default") + "\n";
   }

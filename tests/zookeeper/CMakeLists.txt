@@ -4,6 +4,7 @@ quorate_protocol_test(zookeeper.sessions raft sessions_test.py)
 quorate_process_test(zookeeper.bad_input bad_input_test.py)
 # Debian's Python has kazoo.
 quorate_protocol_command(zookeeper.clients raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/clients_test.py)
-foreach(suite sessions bad_input clients)
+quorate_protocol_command(zookeeper.auth raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/auth_test.py)
+foreach(suite sessions bad_input clients auth)
   quorate_labelled_test(zookeeper.${suite}_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py --slow)
 endforeach()

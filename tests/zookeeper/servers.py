@@ -21,6 +21,7 @@ from cluster import PATIENCE_SECONDS, free_ports, wait_for  # noqa: E402
 
 REAL = os.environ.get("QUORATE_REAL_ZOOKEEPER") == "1"
 JAR = "/usr/share/java/zookeeper.jar"
+NETTY = ":".join(f"/usr/share/java/netty-{part}.jar" for part in ("codec", "resolver", "transport-native-unix-common"))  # what JAR lacks for TLS
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx512m"]  # what starts with the least CPU
 
 
@@ -88,8 +89,8 @@ class RealServer(Server):
         bare = [f"-D{key}={as_text(value)}" for key, value in settings.items() if key.startswith(("jute.", "znode.", "readonlymode."))]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*JAVA, *bare, *self.cluster.flags, *java_flags, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-                                             "-cp", f"{JAR}:/usr/share/java/slf4j-simple.jar", "org.apache.zookeeper.server.quorum.QuorumPeerMain",
-                                             self.data_dir / "zoo.cfg"], stdout=log, stderr=log)
+                                             "-cp", f"{JAR}:/usr/share/java/slf4j-simple.jar:{NETTY}",
+                                             "org.apache.zookeeper.server.quorum.QuorumPeerMain", self.data_dir / "zoo.cfg"], stdout=log, stderr=log)
         return self
 
     def leads(self):

@@ -33,10 +33,17 @@ bool IsAnyone(const coord::AclId& who) {
   return who.scheme == "world" && who.id == "anyone";
 }
 
+// NAME, NAME@REALM or NAME/HOST@REALM.
+bool IsPrincipal(std::string_view id) {
+  const std::size_t at = id.find('@');
+  return at == std::string_view::npos || (at == id.find_last_of("/@") && std::ranges::count(id, '/') <= 1);
+}
+
 bool IsWellFormed(const coord::AclId& who) {
   const std::string_view id = who.id;
   if (who.scheme == "ip") return coord::Subnet::Parse(id).has_value();
   if (who.scheme == "digest") return std::ranges::count(id.substr(0, id.find_last_not_of(':') + 1), ':') == 1;
+  if (who.scheme == "sasl") return IsPrincipal(id);
   return who.scheme != "x509" || id.empty() || id.find('=') != std::string_view::npos;
 }
 

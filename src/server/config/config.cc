@@ -215,7 +215,6 @@ Status SetZooKeeper(const ServeFlags& flags, ServeConfig* config) {
 }
 
 Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
-  RETURN_IF_ERROR(SetZooKeeper(flags, config));
   if (!flags.listen_consul.empty()) {
     return FlagError("listen-consul", "this build has no Consul port; leave the flag out");
   }
@@ -530,6 +529,7 @@ std::string DescribePorts(const ServeConfig& config) {
   for (const ClientAddress& address : config.listen_metrics) open += ", metrics on " + address.at.ToString();
   if (config.zookeeper) {
     for (const HostPort& address : config.zookeeper->listen) open += ", ZooKeeper on " + address.ToString();
+    if (const auto& at = config.zookeeper->access.listen_secure) open += ", ZooKeeper with TLS on " + at->ToString();
   }
   if (config.listen_etcd.empty()) shut += closed("port for clients", "listen-etcd", kDefaultEtcd);
   config.listen_admin.port != 0 ? open += ", admin on " + config.listen_admin.ToString()
@@ -582,6 +582,8 @@ Result<ServeConfig> Validate(const ServeFlags& flags) {
   if (!protocol.ok()) return FlagError("protocol", protocol.status().message());
   config.protocol = *protocol;
   RETURN_IF_ERROR(SetTls(flags, &config));
+  RETURN_IF_ERROR(SetZooKeeper(flags, &config));
+  if (config.zookeeper) RETURN_IF_ERROR(SetQuorumTls(config.zookeeper->access, &config.peer_tls));
   const Result<std::int64_t> quota = ParseQuota(flags.quota_backend_bytes);
   if (!quota.ok()) return quota.status();
   config.quota_bytes = *quota;

@@ -28,6 +28,7 @@ class OpenPort final : public Port {
 
   Status Start() {
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
+    if (const auto& secure = settings_.access.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));
     return Status::Ok();
   }
 
@@ -43,14 +44,18 @@ class OpenPort final : public Port {
 
   frontend::zookeeper::Hooks MakeHooks() {
     frontend::zookeeper::Hooks hooks;
+    hooks.begin_sasl = settings_.access.sasl;
     return hooks;
   }
 
-  Status Listen(const env::HostPort& address) {
-    const auto acceptor =
-        std::make_shared<net::Acceptor>(around_.reactor.context(), [this](net::Acceptor::Protocol::socket socket) {
+  Status Listen(const env::HostPort& address, bool secure = false) {
+    const auto acceptor = std::make_shared<net::Acceptor>(
+        around_.reactor.context(), [this, secure](net::Acceptor::Protocol::socket socket) {
           auto stream = std::make_unique<net::TcpStream>(around_.reactor, std::move(socket));
-          std::make_shared<Socket>(around_.reactor, std::move(stream))->Serve(service_);
+          const auto client = std::make_shared<Socket>(around_.reactor, std::move(stream));
+          if (secure) client->RequireTls(*settings_.access.tls);
+          if (!secure && settings_.access.port_unification) client->OfferTls(settings_.access.tls);
+          client->Serve(service_);
         });
     acceptors_.push_back(acceptor);
     RETURN_IF_ERROR(acceptor->Bind(address.host, address.port).status());

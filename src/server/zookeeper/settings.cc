@@ -56,6 +56,7 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   properties.Take("4lw.commands.whitelist");
   ReadLimits(properties, &settings.service);
   ReadFeatures(properties, &settings.service);
+  settings.access = ReadAccess(properties, &settings.service);
   for (const auto& [key, value] : properties.all()) {
     if (!value.taken) properties.Refuse(key, "no such setting; docs/compat/zookeeper.md lists them");
   }

@@ -8,6 +8,7 @@
 
 #include "env/posix/host_port.h"
 #include "frontend/zookeeper/options.h"
+#include "server/zookeeper/auth/access.h"
 #include "server/zookeeper/properties.h"
 
 namespace quorate::server::zookeeper {
@@ -16,6 +17,7 @@ struct Settings {
   std::vector<env::HostPort> listen;  // in the clear
 
   frontend::zookeeper::Options service;
+  Access access;
 
   std::uint64_t tick_ms = 2'000;
 

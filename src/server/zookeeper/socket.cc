@@ -2,12 +2,49 @@
 
 #include <utility>
 
+#include "server/zookeeper/auth/subject.h"
+
 namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::size_t kSentAtOnce = 256 << 10;
+constexpr char kTlsHandshake = 0x16;  // no length of a frame begins so, and no four-letter word
+
+// A stream whose first byte was read to find that it is TLS's. That is read again before anybody waits.
+class RewoundStream final : public net::Stream {
+ public:
+  explicit RewoundStream(std::unique_ptr<net::Stream> rest) : rest_(std::move(rest)) {}
+
+  net::IoResult Read(std::span<char> into) override {
+    if (std::exchange(begun_, true)) return rest_->Read(into);
+    into[0] = kTlsHandshake;
+    return {.bytes = 1};
+  }
+  net::IoResult Write(std::string_view from) override { return rest_->Write(from); }
+  void WaitReadable(std::shared_ptr<net::StreamEvents> events) override { rest_->WaitReadable(std::move(events)); }
+  void WaitWritable(std::shared_ptr<net::StreamEvents> events) override { rest_->WaitWritable(std::move(events)); }
+  void Close() override { rest_->Close(); }
+  bool EndWrites() override { return rest_->EndWrites(); }
+  std::string peer() const override { return rest_->peer(); }
+
+ private:
+  const std::unique_ptr<net::Stream> rest_;
+  bool begun_ = false;
+};
 
 }  // namespace
+
+void Socket::RequireTls(env::TlsContext& context) {
+  auto tls = net::TlsStream::Accept(reactor_, std::move(stream_), context);
+  unnamed_ = tls.get();
+  stream_ = std::move(tls);
+}
+
+void Socket::TakeCertificate() {
+  const X509* const shown = std::exchange(unnamed_, nullptr)->certificate();
+  if (shown == nullptr || connection_->closed()) return;
+  if (!connection_->identity().Add({"x509", JavaSubject(shown)})) connection_->Close("its subject is too long");
+}
 
 void Socket::Serve(frontend::zookeeper::Service& service) {
   connection_ = service.Accept(stream_->peer(), [self = shared_from_this()] { self->Wake(); });
@@ -31,12 +68,18 @@ void Socket::OnReadable() {
   const auto connection = connection_;
   if (connection == nullptr) return;
   const std::span<char> buffer = reactor_.read_buffer();
-  const net::IoResult got = stream_->Read(buffer);
+  const net::IoResult got = stream_->Read(offered_ == nullptr ? buffer : buffer.first(1));
   if (got.state == net::IoResult::State::kClosed) {
     input_ended_ = true;
     connection->Close(stream_->failure());
     return Wake();
   }
+  if (const auto tls = got.bytes > 0 ? std::exchange(offered_, nullptr) : nullptr; tls && buffer[0] == kTlsHandshake) {
+    stream_ = std::make_unique<RewoundStream>(std::move(stream_));
+    RequireTls(*tls);
+    return ReadIfWanted();
+  }
+  if (unnamed_ != nullptr && got.bytes > 0) TakeCertificate();
   connection->Receive({buffer.data(), got.bytes});
   ReadIfWanted();
 }

@@ -8,13 +8,16 @@
 
 #include "frontend/zookeeper/service.h"
 #include "net/reactor.h"
-#include "net/stream.h"
+#include "net/tls_stream.h"
 
 namespace quorate::server::zookeeper {
 
 class Socket final : public net::StreamEvents, public net::Flushable, public std::enable_shared_from_this<Socket> {
  public:
   Socket(net::Reactor& reactor, std::unique_ptr<net::Stream> stream) : reactor_(reactor), stream_(std::move(stream)) {}
+  // One of them or none, before Serve. A client's certificate becomes its id of scheme x509.
+  void RequireTls(env::TlsContext& context);
+  void OfferTls(std::shared_ptr<env::TlsContext> context) { offered_ = std::move(context); }
   void Serve(frontend::zookeeper::Service& service);
 
  private:
@@ -24,9 +27,12 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   void OnSent(const net::IoResult& put, std::string_view bytes) override;
   void Wake();
   void ReadIfWanted();
+  void TakeCertificate();
 
   net::Reactor& reactor_;
-  const std::unique_ptr<net::Stream> stream_;
+  std::unique_ptr<net::Stream> stream_;
+  std::shared_ptr<env::TlsContext> offered_;                     // until the first byte has come
+  const net::TlsStream* unnamed_ = nullptr;                      // stream_, until its certificate is taken
   std::shared_ptr<frontend::zookeeper::Connection> connection_;  // and that has this; null at the end
   bool awaits_input_ = false, awaits_room_ = false;
   bool input_ended_ = false, output_ended_ = false;

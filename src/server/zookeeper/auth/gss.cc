@@ -1,0 +1,63 @@
+#include "server/zookeeper/auth/gss.h"
+
+#include <dlfcn.h>
+
+#include <algorithm>
+
+namespace quorate::server::zookeeper {
+
+Result<Gss> Gss::Load() {
+  void* const library = dlopen("libgssapi_krb5.so.2", RTLD_NOW | RTLD_LOCAL);
+  const auto find = [library]<class Symbol>(const char* name, Symbol* symbol) {
+    *symbol = reinterpret_cast<Symbol>(dlsym(library, name));
+    return *symbol != nullptr;
+  };
+  Gss gss{};
+  if (library != nullptr && find("gss_mech_krb5", &gss.mechanism) && find("gss_mech_set_krb5", &gss.mechanisms) &&
+      find("GSS_KRB5_NT_PRINCIPAL_NAME", &gss.principal_type) && find("gss_import_name", &gss.import_name) &&
+      find("gss_canonicalize_name", &gss.canonicalize_name) && find("gss_display_name", &gss.display_name) &&
+      find("gss_display_status", &gss.display_status) && find("gss_acquire_cred_from", &gss.acquire_cred_from) &&
+      find("gss_accept_sec_context", &gss.accept_sec_context) && find("gss_wrap", &gss.wrap) &&
+      find("gss_unwrap", &gss.unwrap) && find("gss_delete_sec_context", &gss.delete_sec_context) &&
+      find("gss_release_buffer", &gss.release_buffer) && find("gss_release_name", &gss.release_name) &&
+      find("gss_release_cred", &gss.release_cred)) {
+    return gss;
+  }
+  return Status::FailedPrecondition(std::string("Kerberos needs the package libgssapi-krb5-2 or krb5-libs: ") +
+                                    dlerror());
+}
+
+std::string Gss::TakeBytes(Buffer buffer) const {
+  std::string bytes(buffer.bytes, buffer.bytes + buffer.length);
+  Code minor = 0;
+  release_buffer(&minor, &buffer);
+  return bytes;
+}
+
+std::string Gss::TakeName(Handle name) const {
+  Code minor = 0;
+  Buffer text;
+  display_name(&minor, name, &text, nullptr);
+  release_name(&minor, &name);
+  return TakeBytes(text);
+}
+
+Status Gss::Failure(Code major, Code minor) const {
+  constexpr Code kUnspecified = 13 << 16;
+  constexpr int kOfGss = 1, kOfMechanism = 2;
+  constexpr std::size_t kShownMax = 400;
+  const auto words = [this](Code code, int kind) {
+    Code ignored = 0, more = 0;
+    Buffer text;
+    display_status(&ignored, code, kind, nullptr, &more, &text);
+    return TakeBytes(text).substr(0, kShownMax);
+  };
+  std::string why = "Kerberos";
+  if (major != kUnspecified) why += ": " + words(major, kOfGss);
+  if (minor != 0) why += ": " + words(minor, kOfMechanism);
+  std::ranges::replace_if(
+      why, [](char c) { return c < ' ' || c > '~'; }, '?');  // it quotes names out of tickets
+  return Status::InvalidArgument(why);
+}
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,60 @@
+// Gss: the few calls of GSS-API (RFC 2744) that a server needs, out of MIT's library. That is loaded when somebody
+// asks, and stays: the program is built and runs on machines without Kerberos.
+//
+// For kerberos.cc. Thread rule: any thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "base/result.h"
+
+namespace quorate::server::zookeeper {
+
+struct Gss {
+  using Code = std::uint32_t;
+  using Handle = void*;  // of a name, credentials or a context
+  using Oid = const void*;
+  struct Buffer {
+    std::size_t length = 0;
+    const char* bytes = nullptr;
+  };
+  struct Setting {
+    const char* key;
+    const char* value;
+  };
+  struct Store {
+    std::uint32_t count;
+    const Setting* settings;
+  };
+  static constexpr Code kComplete = 0, kContinueNeeded = 1;
+  static constexpr int kToAccept = 2;
+
+  static Result<Gss> Load();
+
+  // Both release what they are given.
+  std::string TakeBytes(Buffer buffer) const;
+  std::string TakeName(Handle name) const;
+  Status Failure(Code major, Code minor) const;  // fit for the log
+
+  const Oid* mechanism;
+  const Oid* mechanisms;  // a set of Kerberos alone
+  const Oid* principal_type;
+  Code (*import_name)(Code* minor, const Buffer* text, Oid type, Handle* name);
+  Code (*canonicalize_name)(Code* minor, Handle name, Oid mechanism, Handle* whole);
+  Code (*display_name)(Code* minor, Handle name, Buffer* text, Oid* type);
+  Code (*display_status)(Code* minor, Code code, int kind, Oid mechanism, Code* more, Buffer* text);
+  Code (*acquire_cred_from)(Code* minor, Handle name, Code seconds, Oid mechanisms, int usage, const Store* store,
+                            Handle* credentials, Oid* got, Code* lasts);
+  Code (*accept_sec_context)(Code* minor, Handle* context, Handle credentials, const Buffer* in, void* bindings,
+                             Handle* client, Oid* mechanism, Buffer* out, Code* flags, Code* lasts, Handle* delegated);
+  Code (*wrap)(Code* minor, Handle context, int secret, Code quality, const Buffer* in, int* is_secret, Buffer* out);
+  Code (*unwrap)(Code* minor, Handle context, const Buffer* in, Buffer* out, int* is_secret, Code* quality);
+  Code (*delete_sec_context)(Code* minor, Handle* context, Buffer* out);
+  Code (*release_buffer)(Code* minor, Buffer* buffer);
+  Code (*release_name)(Code* minor, Handle* name);
+  Code (*release_cred)(Code* minor, Handle* credentials);
+};
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,149 @@
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "env/posix/pem_file.h"
+#include "server/zookeeper/auth/gss.h"
+#include "server/zookeeper/auth/mechanisms.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+constexpr std::size_t kTokenBytesMax = 64 << 10;  // Active Directory's largest
+constexpr std::string_view kNoSecurityLayer{"\1\0\0\0", 4};
+
+class KerberosService {
+ public:
+  KerberosService(const Gss& gss, KerberosOptions options) : gss_(gss), options_(std::move(options)) {}
+  KerberosService(const KerberosService&) = delete;
+  KerberosService& operator=(const KerberosService&) = delete;
+  ~KerberosService() {
+    Gss::Code minor = 0;
+    gss_.release_cred(&minor, &credentials_);
+  }
+
+  Status Open() {
+    const bool any = options_.principal == "*";
+    Gss::Handle name = any ? nullptr : WholeName(options_.principal);
+    if (name == nullptr && !any) {
+      return Status::InvalidArgument("principal " + options_.principal +
+                                     " is not SERVICE/HOST@REALM, or krb5.conf is damaged");
+    }
+    const Gss::Setting keytab{"keytab", options_.keytab.c_str()};
+    const Gss::Store store{1, &keytab};
+    Gss::Code minor = 0;
+    const Gss::Code major = gss_.acquire_cred_from(&minor, name, 0, *gss_.mechanisms, Gss::kToAccept, &store,
+                                                   &credentials_, nullptr, nullptr);
+    Status status = major == Gss::kComplete ? Status::Ok() : gss_.Failure(major, minor);
+    gss_.release_name(&minor, &name);
+    at_home_ = gss_.TakeName(WholeName("x")).erase(0, 1);
+    return status;
+  }
+
+  // A name with an escaped '/' or '@' stays whole too.
+  std::string UserOf(const std::string& principal) const {
+    const bool plain = principal.find('\\') == std::string::npos && std::ranges::count(principal, '/') <= 1;
+    if (!plain || at_home_.empty() || !principal.ends_with(at_home_)) return principal;
+    const std::string user = principal.substr(0, principal.find_first_of(options_.remove_host ? "/@" : "@"));
+    return options_.remove_realm ? user : user + at_home_;
+  }
+
+  const Gss& gss() const { return gss_; }
+  Gss::Handle credentials() const { return credentials_; }
+
+ private:
+  // In the default realm, unless it names one. Null: it is no name.
+  Gss::Handle WholeName(std::string_view principal) const {
+    const Gss::Buffer text{principal.size(), principal.data()};
+    Gss::Code minor = 0;
+    Gss::Handle name = nullptr, whole = nullptr;
+    gss_.import_name(&minor, &text, *gss_.principal_type, &name);
+    gss_.canonicalize_name(&minor, name, *gss_.mechanism, &whole);
+    gss_.release_name(&minor, &name);
+    return whole;
+  }
+
+  const Gss gss_;
+  const KerberosOptions options_;
+  Gss::Handle credentials_ = nullptr;
+  std::string at_home_;  // "@" and the default realm; empty without one
+};
+
+class KerberosExchange final : public SaslExchange {
+ public:
+  explicit KerberosExchange(std::shared_ptr<const KerberosService> service)
+      : service_(std::move(service)), gss_(service_->gss()) {}
+  KerberosExchange(const KerberosExchange&) = delete;
+  KerberosExchange& operator=(const KerberosExchange&) = delete;
+  ~KerberosExchange() override { gss_.delete_sec_context(&minor_, &context_, nullptr); }
+
+  // A step that goes well names the next.
+  Result<Step> Take(std::string_view token) override {
+    const Stage stage = std::exchange(stage_, Stage::kOver);
+    if (stage == Stage::kOffer) return Offer();
+    if (stage == Stage::kOver || token.empty() || token.size() > kTokenBytesMax) {
+      return Status::InvalidArgument("it does not speak Kerberos");
+    }
+    const Gss::Buffer in{token.size(), token.data()};
+    return stage == Stage::kTicket ? TakeTicket(in) : TakeChoice(in);
+  }
+
+ private:
+  enum class Stage { kTicket, kOffer, kChoice, kOver };
+
+  Result<Step> TakeTicket(const Gss::Buffer& in) {
+    Gss::Handle client = nullptr;
+    Gss::Buffer out;
+    const Gss::Code major = gss_.accept_sec_context(&minor_, &context_, service_->credentials(), &in, nullptr, &client,
+                                                    nullptr, &out, nullptr, nullptr, nullptr);
+    std::string answer = gss_.TakeBytes(out);
+    principal_ = gss_.TakeName(client);
+    if (major != Gss::kComplete && major != Gss::kContinueNeeded) return gss_.Failure(major, minor_);
+    if (major == Gss::kComplete && answer.empty()) return Offer();
+    stage_ = major == Gss::kComplete ? Stage::kOffer : Stage::kTicket;
+    return Step{std::move(answer), std::nullopt};
+  }
+
+  Result<Step> Offer() {
+    const Gss::Buffer in{kNoSecurityLayer.size(), kNoSecurityLayer.data()};
+    Gss::Buffer out;
+    const Gss::Code major = gss_.wrap(&minor_, context_, 0, 0, &in, nullptr, &out);
+    if (major != Gss::kComplete) return gss_.Failure(major, minor_);
+    stage_ = Stage::kChoice;
+    return Step{gss_.TakeBytes(out), std::nullopt};
+  }
+
+  Result<Step> TakeChoice(const Gss::Buffer& in) {
+    Gss::Buffer out;
+    const Gss::Code major = gss_.unwrap(&minor_, context_, &in, &out, nullptr, nullptr);
+    const std::string choice = gss_.TakeBytes(out);
+    if (major != Gss::kComplete) return gss_.Failure(major, minor_);
+    if (!choice.starts_with(kNoSecurityLayer[0])) return Status::InvalidArgument("it wants a security layer: use TLS");
+    gss_.delete_sec_context(&minor_, &context_, nullptr);
+    return Step{std::nullopt, service_->UserOf(principal_)};
+  }
+
+  const std::shared_ptr<const KerberosService> service_;
+  const Gss& gss_;
+  Gss::Handle context_ = nullptr;
+  Gss::Code minor_ = 0;
+  Stage stage_ = Stage::kTicket;
+  std::string principal_;
+};
+
+}  // namespace
+
+Result<SaslMechanism> Kerberos(const KerberosOptions& options) {
+  if (!options.configuration.empty()) {
+    const Status read = env::ReadWholeFile(options.configuration).status();  // the library would go on without it
+    if (!read.ok()) return Status::InvalidArgument(options.configuration + " " + read.message());
+    setenv("KRB5_CONFIG", options.configuration.c_str(), 1);
+  }
+  const Result<Gss> gss = Gss::Load();
+  if (!gss.ok()) return gss.status();
+  const auto service = std::make_shared<KerberosService>(*gss, options);
+  RETURN_IF_ERROR(service->Open());
+  return SaslMechanism([service] { return std::make_unique<KerberosExchange>(service); });
+}
+
+}  // namespace quorate::server::zookeeper

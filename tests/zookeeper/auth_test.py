@@ -1,0 +1,334 @@
+#!/usr/bin/python3
+"""Who may: SASL, Kerberos, TLS for clients and between members, by ZooKeeper's keys and with its clients."""
+import contextlib
+import hashlib
+import logging
+import re
+import ssl
+import subprocess
+
+from kazoo.client import KazooClient
+from kazoo.security import CREATOR_ALL_ACL
+from puresasl.client import SASLClient
+
+import wire as zk
+from credentials import PASSWORD, Stores, do, kdc, keytool
+from servers import JAR, JAVA, NETTY, PATIENCE_SECONDS, REAL, cluster, ensemble, free_ports, ours, raises, run, same, wait_for
+
+JAAS = "java.security.auth.login.config"
+SASL = {"authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"}
+DIGEST = "org.apache.zookeeper.server.auth.DigestLoginModule required"
+KERBEROS = 'com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true keyTab="{}" principal="{}";'
+USERS = rf'''/* the shop's
+   users */
+Client {{ {DIGEST} user_eve="hers"; }};
+Server {{
+    {DIGEST}
+    user_bob="{PASSWORD}"  // user_eve="hers"
+    user_root = {PASSWORD}
+    user_ann="a \"b\"; // \\\101}}"
+    user_jo="grün";
+}};
+'''
+MINE = [(zk.ALL, "auth", "")]
+
+
+def unstarted(size=1):
+    return ensemble(size, {"maxSessionTimeout": 120_000}, start=False)
+
+
+def restart(servers, settings):
+    """With these on top of the settings so far."""
+    member = servers.members[0]
+    if member.process:
+        member.kill()
+    servers.settings |= settings
+    member.start(*(f"-D{key}={value}" for key, value in servers.settings.items() if REAL and key.startswith("java.")))
+    member.connect().drop()
+
+
+def written(servers, name, text):
+    (servers.directory / name).write_text(text, "utf-8")
+    return servers.directory / name
+
+
+def ids(client):
+    return {scheme: name for scheme, name in client.ok(zk.who_am_i()) if scheme != "ip"}
+
+
+def digest_md5(user, password=PASSWORD):
+    return SASLClient("zk-sasl-md5", "zookeeper", "DIGEST-MD5", username=user, password=password)
+
+
+def log_in(servers, sasl, error=zk.Error.OK):
+    client, token = servers.connect(), sasl.process()
+    while token or not sasl.complete:
+        code, challenge = tell(client, token)
+        if code or challenge is None:
+            break
+        token = sasl.process(challenge)
+    same(code, error)
+    return client
+
+
+def tell(client, token):
+    """Unlike other replies this one has a body also with an error."""
+    client.write(zk.frame(zk.pack("iib", 0, zk.sasl(b"").code, token or b"")))
+    return zk.Reader(client.read_frame()).take("iqib")[2:]
+
+
+def owner_by_kazoo(address, **how):
+    with contextlib.closing(KazooClient(address, PATIENCE_SECONDS, **how)) as client:
+        client.start(PATIENCE_SECONDS)
+        acls, _ = client.get_acls(client.create("/kazoo", acl=CREATOR_ALL_ACL, sequence=True))
+        client.stop()
+    return [tuple(acl.id) for acl in acls]
+
+
+def ids_by_java(address, properties):
+    done = subprocess.run([*JAVA, *(f"-D{key}={value}" for key, value in properties.items()), "-cp", f"{JAR}:{NETTY}",
+                           "org.apache.zookeeper.ZooKeeperMain", "-server", address, "-timeout", "120000", "whoami"],
+                          capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return dict(re.findall(r"(sasl|x509): (.*)", done.stdout))
+
+
+def checked(servers, settings, status=2):
+    done = subprocess.run([cluster.QUORATE, "serve", "--check-config", "--data-dir", servers.directory / "unused",
+                           *(f"--zookeeper={key}={value}" for key, value in settings.items())],
+                          capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    said = done.stdout + done.stderr
+    assert done.returncode == status and PASSWORD not in said, f"{settings}: {said}"
+    return said
+
+
+def refused(servers, settings, words):
+    assert words in (said := checked(servers, settings)), said
+
+
+def start_tls(servers, settings=None):
+    stores, (port,) = Stores(servers.directory, "ca"), free_ports(1)
+    restart(servers, {"secureClientPort": port, "secureClientPortAddress": "127.0.0.1", "ssl.keyStore.location": stores.pkcs12("server"),
+                      "ssl.keyStore.password": PASSWORD, "ssl.trustStore.location": stores.file,
+                      "serverCnxnFactory": "org.apache.zookeeper.server.NettyServerCnxnFactory", **(settings or {})})
+    return stores, f"127.0.0.1:{port}"
+
+
+def secure(address, wrap):
+    return wait_for("the secure port", lambda: zk.Connection(address, timeout_ms=120_000, wrap=wrap))
+
+
+def shut_out(address, wrap):
+    with raises(OSError):
+        zk.Connection(address, wrap=wrap)
+
+
+def sasl_users_own_their_nodes():
+    with unstarted() as servers:
+        restart(servers, {**SASL, JAAS: written(servers, "jaas.conf", USERS), "superUser.1": "root"})
+        bob = log_in(servers, digest_md5("bob"))
+        bob.ok(zk.create("/bob", b"", MINE))
+        same(bob.ok(zk.get_acl("/bob"))[0], [(zk.ALL, "sasl", "bob")])
+        same(bob.call(zk.create("/odd", b"", [(zk.ALL, "sasl", "a@b@c")])).error, zk.Error.INVALID_ACL)
+        for other in (servers.connect(), log_in(servers, digest_md5("ann", r'a "b"; // \A}'))):
+            same(other.call(zk.get_data("/bob")).error, zk.Error.NO_AUTH)
+        log_in(servers, digest_md5("root")).ok(zk.get_data("/bob"))
+        for wrong in (digest_md5("bob", "guess"), digest_md5("eve", "hers"), digest_md5("eve", "")):
+            same(log_in(servers, wrong, zk.Error.AUTH_FAILED).rest(), [])
+        same(owner_by_kazoo(servers.hosts, sasl_options={"mechanism": "DIGEST-MD5", "username": "bob", "password": PASSWORD}), [("sasl", "bob")])
+        assert PASSWORD not in servers.members[0].log_text()
+
+
+@ours
+def a_proof_counts_once_and_for_its_own_user():
+    def md5(data):
+        return hashlib.md5(data).hexdigest()
+
+    with unstarted() as servers:
+        from_windows = "\ufeff# users\r\n" + USERS.replace("\n", "\r\n").replace("    ", "\xa0")
+        restart(servers, {**SASL, JAAS: written(servers, "jaas.conf", from_windows), "superUser": "root"})
+        client = servers.connect()
+        nonce = re.search('nonce="(.*?)"', tell(client, b"")[1].decode())[1]
+        a1 = md5(hashlib.md5(f"bob:zk-sasl-md5:{PASSWORD}".encode()).digest() + f":{nonce}:c:root".encode())
+        proof = md5(f"{a1}:{nonce}:00000001:c:auth:{md5(b'AUTHENTICATE:zookeeper/zk-sasl-md5')}".encode())
+        token = f'username="bob", nonce="{nonce}",cnonce=c,authzid="root",digest-uri="zookeeper/zk-sasl-md5",response={proof}'.encode()
+        same(tell(client, token)[0], zk.Error.OK)
+        same(ids(client), {"sasl": "bob"})
+        for bad in (token, token[:-32], token[:12], b"", b'a="\\', b"=,=", token.replace(b"bob", b"\xc3"), bytes(100_000)):
+            client = servers.connect()
+            same([tell(client, one)[0] for one in (b"", bad)], [zk.Error.OK, zk.Error.AUTH_FAILED])
+
+
+def authentication_can_be_required():
+    with unstarted() as servers:
+        restart(servers, {**SASL, JAAS: written(servers, "jaas.conf", USERS), "allowSaslFailedClients": True})
+        same(ids(log_in(servers, digest_md5("bob", "guess"))), {})
+        restart(servers, {"enforce.auth.enabled": True, "enforce.auth.schemes": "sasl, digest"})
+        same(servers.connect().call(zk.exists("/")).error, zk.Error.SASL_REQUIRED)
+        servers.connect().all_ok([zk.add_auth("digest", "a:b"), zk.exists("/")])
+        restart(servers, {"sessionRequireClientSASLAuth": True})
+        same(servers.connect().pipeline([zk.add_auth("digest", "a:b"), zk.exists("/")])[1].error, zk.Error.SASL_REQUIRED)
+        log_in(servers, digest_md5("bob", "guess"), zk.Error.SASL_REQUIRED)
+        log_in(servers, digest_md5("bob")).ok(zk.exists("/"))
+
+
+def certificates_name_clients_as_java_does():
+    with unstarted() as servers:
+        stores, address = start_tls(servers, {"X509AuthenticationProvider.superUser": "CN=root,O=Shop"})
+        for subject, name in {
+                "/DC=test/C=DE/ST=S/L=Köln/street=R 1/O=Shop, Inc./OU=a/CN=bob": r"CN=bob,OU=a,O=Shop\, Inc.,STREET=R 1,L=Köln,ST=S,C=DE,DC=test",
+                "/O=o/CN=a+UID=b/serialNumber=7/emailAddress=a@b": "1.2.840.113549.1.9.1=#1603614062,2.5.4.5=#130137,CN=a+UID=b,O=o",
+                r'/CN=  #a=b\+"<c>;\\ d  ': r'CN=\ \ \#a\=b\+\"\<c\>\;\\ d\ \ '}.items():
+            client = secure(address, stores.wrap(stores.pem("client", subject)))
+            same(ids(client), {"x509": name})
+        client.ok(zk.create("/mine", bytes(900_000), MINE))
+        bob, root = stores.pem("bob"), stores.pem("root", "/O=Shop/CN=root")
+        for other in (servers.connect(), secure(address, stores.wrap(bob))):
+            same(other.call(zk.get_data("/mine")).error, zk.Error.NO_AUTH)
+        same({data for data, _ in secure(address, stores.wrap(root)).all_ok([zk.get_data("/mine")] * 20)}, {bytes(900_000)})
+        for wrap in (None, stores.wrap(), stores.wrap(Stores(servers.directory, "other").pem("eve"))):
+            shut_out(address, wrap)
+        same(owner_by_kazoo(address, use_ssl=True, ca=stores.file, certfile=bob, keyfile=bob), [("x509", "CN=bob")])
+
+
+def java_speaks_sasl_over_tls():
+    with unstarted() as servers:
+        stores, address = start_tls(servers, {**SASL, JAAS: written(servers, "jaas.conf", USERS)})
+        same(ids_by_java(address, {
+            JAAS: written(servers, "client.conf", f'Client {{ {DIGEST} username="jo" password="grün"; }};'), "zookeeper.client.secure": "true",
+            "zookeeper.clientCnxnSocket": "org.apache.zookeeper.ClientCnxnSocketNetty", "zookeeper.ssl.keyStore.location": stores.pem("jo"),
+            "zookeeper.ssl.trustStore.location": stores.file}), {"sasl": "jo", "x509": "CN=jo"})
+
+
+@ours
+def one_port_takes_both_and_certificates_may_be_optional():
+    with unstarted() as servers:
+        stores, address = start_tls(servers, {"client.portUnification": True, "ssl.clientAuth": "want"})
+        bob = stores.wrap(stores.pem("bob"))
+        same([ids(servers.connect(wrap=wrap)) for wrap in (None, stores.wrap(), bob)], [{}, {}, {"x509": "CN=bob"}])
+        shut_out(servers.hosts, stores.wrap(Stores(servers.directory, "other").pem("eve")))
+        shut_out(address, None)
+        restart(servers, {"ssl.clientAuth": "NONE", "ssl.enabledProtocols": "TLSv1.3"})
+        same(ids(secure(address, bob)), {})
+        old = ssl.create_default_context(cafile=stores.file)
+        old.maximum_version = ssl.TLSVersion.TLSv1_2
+        shut_out(address, lambda socket: old.wrap_socket(socket, server_hostname="127.0.0.1"))
+
+
+@ours
+def stores_of_each_kind_are_read_and_renewed():
+    with unstarted() as servers:
+        folder = servers.directory
+        stores, address = start_tls(servers, {"ssl.keyStore.password": "", "ssl.keyStore.passwordPath": written(servers, "word", f"{PASSWORD}\r\n")})
+        bob, jks, pem = stores.wrap(stores.pem("bob")), folder / "server.jks", folder / "locked.pem"
+        keytool("-importkeystore", "-srckeystore", stores.pkcs12("jks"), "-srcstorepass", PASSWORD, "-destkeystore", jks, "-deststoretype", "JKS")
+        do("openssl", "pkcs12", "-in", stores.pkcs12("pem"), "-passin", f"pass:{PASSWORD}", "-passout", f"pass:{PASSWORD}", "-out", pem)
+        cut = [(jks.read_bytes()[:length], "jks") for length in (0, 9, 14, 100, 600, -1)]
+        for content, name in ((jks.read_bytes(), "jks"), *cut, (pem.read_bytes(), "pem")):
+            servers.settings["ssl.keyStore.location"].write_bytes(content)
+            same(secure(address, bob).socket.getpeercert()["subject"], ((("commonName", name),),))
+        for kind, password in (("JKS", ""), ("PKCS12", PASSWORD)):
+            keytool("-importcert", "-file", stores.file, "-keystore", folder / kind, "-storetype", kind)
+            restart(servers, {"ssl.trustStore.location": folder / kind, "ssl.trustStore.password": password})
+            same(ids(secure(address, bob)), {"x509": "CN=bob"})
+        assert PASSWORD not in servers.members[0].log_text()
+        assert "superDigest=(hidden)" in checked(servers, {**servers.settings, "DigestAuthenticationProvider.superDigest": PASSWORD}, 0)
+        for store in (jks, pem, stores.pkcs12("new")):
+            refused(servers, {**servers.settings, "ssl.keyStore.location": store, "ssl.keyStore.passwordPath": "", "ssl.keyStore.password": "no"},
+                    "the password")
+        refused(servers, {**servers.settings, "ssl.keyStore.location": stores.pkcs12("old", "-legacy")}, "keytool -importkeystore")
+
+
+@ours
+def a_member_must_show_the_certificate_of_its_host():
+    with unstarted(3) as servers:
+        stores, (first, second, third) = Stores(servers.directory, "ca"), servers.members
+        servers.settings |= {"sslQuorum": True, "ssl.quorum.trustStore.location": stores.file, "ssl.quorum.keyStore.password": PASSWORD}
+        shown = {first: stores.pkcs12("first"), second: stores.pem("127.0.0.1", hosts=None), third: stores.pem("web", hosts="DNS:web.test")}
+
+        def start(member, *more):
+            member.start("--zookeeper", f"ssl.quorum.keyStore.location={shown[member]}", *more)
+
+        # Without a leader a member lets in whom it does not know; another token makes such a one.
+        start(first)
+        start(third, "--cluster-token", "other", "--data-dir", str(servers.directory / "other"))
+        wait_for("the stranger's refusal", lambda: '"web" does not name any host in the member list' in first.log_text())
+        third.kill()
+        start(second)
+        start(third)
+        first.connect().ok(zk.create("/two"))
+        wait_for("the refusal", lambda: all('"web" does not name 127.0.0.1, its host' in member.log_text() for member in (first, second)))
+        same(third.metric("etcd_server_has_leader"), 0)
+        for member in servers.members:
+            member.kill()
+        for member in servers.members:
+            start(member, "--zookeeper", "ssl.quorum.hostnameVerification=false")
+        wait_for("the third to be let in", lambda: third.connect().current(zk.exists("/two")).error == zk.Error.OK)
+
+
+@ours
+def what_cannot_be_served_is_refused_by_name():
+    with unstarted() as servers:
+        for key, value, words in (
+                ("authProvider.2", "com.shop.Ldap", "com.shop.Ldap"), ("quorum.auth.enableSasl", True, "members know"), ("ssl.ocsp", True, "revoc"),
+                ("portUnification", True, "all members"), ("ssl.clientAuth", "yes", "say need"), ("enforce.auth.enabled", True, "it needs"),
+                ("sessionRequireClientSASLAuth", True, "no authProvider"), ("security.auth_to_local", "RULE:[1:$1]", "only the rule"),
+                ("secureClientPort", 2281, "it needs ssl.keyStore"), ("sslQuorum", True, "it needs ssl.quorum.keyStore")):
+            refused(servers, {key: value}, f"{key}: {words}")
+        refused(servers, {"secureClientPort": 2281, "ssl.keyStore.location": "a.pem"}, "it needs ssl.trustStore")
+        refused(servers, {**SASL, "sessionRequireClientSASLAuth": True}, "name the JAAS file")
+        for options, words in ((f'user_a="{PASSWORD};', ":2: a quote"), (f"user_a=“{PASSWORD}”;", ":2: expected a value in straight"),
+                               (f'user_a="a";\nuser_b="{PASSWORD}";', ":3: an option without"), (f"user_a=a#{PASSWORD}", ":2: expected"),
+                               ('user_a="${a}";', ":2: Java's properties"), ('username="a";', " has no user_"), ("/*", ":2: a comment")):
+            refused(servers, {JAAS: written(servers, "jaas.conf", f"Server {{ {DIGEST}\n{options}\n}};")}, f"jaas.conf{words}")
+        refused(servers, {JAAS: written(servers, "jaas.conf", USERS), "sasl.serverconfig": "Other"}, "has no section Other")
+
+
+@ours
+def members_trust_each_other_as_zookeepers_manual_has_it():
+    with unstarted(2) as servers:
+        trusted, exported = servers.directory / "trusted.jks", servers.directory / "exported.cer"
+        servers.settings |= {"sslQuorum": True, "ssl.quorum.trustStore.location": trusted, "ssl.quorum.keyStore.password": PASSWORD}
+        for member in servers.members:
+            own = ["-alias", member.name, "-keystore", f"{member.data_dir}.jks"]
+            keytool("-genkeypair", *own, "-keyalg", "RSA", "-keysize", "2048", "-dname", "cn=127.0.0.1")
+            keytool("-exportcert", *own, "-file", exported)
+            keytool("-importcert", "-alias", member.name, "-file", exported, "-keystore", trusted, "-storetype", "JKS")
+        for member in servers.members:
+            member.start("--zookeeper", f"ssl.quorum.keyStore.location={member.data_dir}.jks")
+        servers.wait_healthy()
+
+
+def kerberos_names_clients():
+    def ticket(service="zookeeper", **how):
+        return SASLClient("127.0.0.1", service, "GSSAPI", **how)
+
+    service, user = "zookeeper/127.0.0.1", "hbase/node1@SHOP.TEST"
+    with unstarted() as servers, kdc(servers.directory, service, "other/127.0.0.1", user) as (own, other, users):
+        realm = {"java.security.krb5.conf": servers.directory / "krb5.conf"}
+        restart(servers, {**SASL, **realm, JAAS: written(servers, "jaas.conf", f"Server {{ {KERBEROS.format(own, service)} }};")})
+        same(owner_by_kazoo(servers.hosts, sasl_options={"mechanism": "GSSAPI"}), [("sasl", user)])
+        same(ids_by_java(servers.hosts, {**realm, "zookeeper.server.principal": service, JAAS: written(
+            servers, "client.conf", f"Client {{ {KERBEROS.format(users, user)} }};")}), {"sasl": user})
+        same(ids(log_in(servers, ticket(authorization_id="super"))), {"sasl": user})
+        for wrong in (ticket("other"), digest_md5("bob")):
+            log_in(servers, wrong, zk.Error.AUTH_FAILED)
+        token = ticket().process()
+        same([tell(servers.connect(), one)[0] for one in (token, token, token[:-9], b"x")], [zk.Error.OK] + [zk.Error.AUTH_FAILED] * 3)
+        for host, whole_realm, name in ((True, False, "hbase@SHOP.TEST"), (False, True, "hbase/node1"), (True, True, "hbase")):
+            restart(servers, {"kerberos.removeHostFromPrincipal": host, "kerberos.removeRealmFromPrincipal": whole_realm})
+            same(ids(log_in(servers, ticket())), {"sasl": name})
+        if REAL:
+            return
+        restart(servers, {"java.security.krb5.conf": written(servers, "far.conf", "[libdefaults]\ndefault_realm = FAR.TEST\n"),
+                          JAAS: written(servers, "jaas.conf", f"Server {{ {KERBEROS.format(own, '*')} }};")})
+        same(ids(log_in(servers, ticket())), {"sasl": user})
+        refused(servers, {JAAS: written(servers, "jaas.conf", f"Server {{ {KERBEROS.format(other, service)} }};")}, service)
+
+
+if __name__ == "__main__":
+    logging.getLogger("kazoo").setLevel(logging.CRITICAL)
+    run([sasl_users_own_their_nodes, a_proof_counts_once_and_for_its_own_user, authentication_can_be_required,
+         certificates_name_clients_as_java_does, java_speaks_sasl_over_tls, one_port_takes_both_and_certificates_may_be_optional,
+         stores_of_each_kind_are_read_and_renewed, a_member_must_show_the_certificate_of_its_host, what_cannot_be_served_is_refused_by_name],
+        slow=[members_trust_each_other_as_zookeepers_manual_has_it, kerberos_names_clients])

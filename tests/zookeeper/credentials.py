@@ -1,0 +1,80 @@
+"""What clients and servers show each other in auth_test.py: key stores, and a realm of Kerberos with Debian's KDC on this machine."""
+import contextlib
+import os
+import ssl
+import subprocess
+from unittest import mock
+
+from programs import UNPACKED, running
+from servers import JAVA, PATIENCE_SECONDS, free_ports, wait_for
+from certificates import Ca
+
+PASSWORD = "open-sesame"
+
+
+def do(*command):
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS, stdin=subprocess.DEVNULL)
+    assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
+
+
+def keytool(*arguments):
+    do("keytool", *(f"-J{flag}" for flag in JAVA[1:]), *arguments, "-noprompt", "-storepass", PASSWORD)
+
+
+class Stores(Ca):
+    def pem(self, name, subject=None, hosts="IP:127.0.0.1"):
+        """Certificate and key in one file."""
+        store, key = self.folder / f"{name}.pem", self.folder / f"{name}.key"
+        do("openssl", "req", "-x509", "-CA", self.file, "-CAkey", self.key, "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+           "-utf8", "-subj", subject or f"/CN={name}", "-addext", "basicConstraints=CA:false",
+           *(["-addext", f"subjectAltName={hosts}"] if hosts else []), "-keyout", key, "-out", store)
+        store.write_text(key.read_text() + store.read_text())
+        return store
+
+    def pkcs12(self, name, *how):
+        store = self.folder / f"{name}.p12"
+        do("openssl", "pkcs12", "-export", "-in", self.pem(name), "-certfile", self.file, "-out", store, "-passout", f"pass:{PASSWORD}", *how)
+        return store
+
+    def wrap(self, store=None):
+        """For wire.Connection."""
+        context = ssl.create_default_context(cafile=self.file)
+        if store:
+            context.load_cert_chain(store)
+        return lambda socket: context.wrap_socket(socket, server_hostname="127.0.0.1")
+
+
+@contextlib.contextmanager
+def kdc(folder, *principals):
+    """The realm SHOP.TEST, for this process and what it starts; gives a keytab for each principal. Nothing is looked up in the DNS."""
+    address, programs, log = f"127.0.0.1:{free_ports(1)[0]}", UNPACKED / "usr/sbin", folder / "kdc.log"
+    settings, keytabs = folder / "krb5.conf", [folder / f"{index}.keytab" for index in range(len(principals))]
+    settings.write_text(f"""[libdefaults]
+        default_realm = SHOP.TEST
+        dns_lookup_kdc = false
+        dns_lookup_realm = false
+        dns_canonicalize_hostname = false
+        qualify_shortname = ""
+        udp_preference_limit = 1
+[realms]
+        SHOP.TEST = {{
+            kdc = {address}
+            kdc_listen = {address}
+            kdc_tcp_listen = {address}
+            database_name = {folder}/principals
+            key_stash_file = {folder}/stash
+        }}
+[dbmodules]
+        db_module_dir = {next(UNPACKED.glob("usr/lib/*/krb5/plugins/kdb"))}
+[logging]
+        default = STDERR
+""")
+    with mock.patch.dict(os.environ, KRB5_CONFIG=str(settings), KRB5_KDC_PROFILE=str(settings), KRB5RCACHEDIR=str(folder),
+                         KRB5CCNAME=f"FILE:{folder}/tickets", KRB5_CLIENT_KTNAME=str(keytabs[-1])):
+        do(programs / "kdb5_util", "create", "-s", "-P", PASSWORD)
+        for principal, keytab in zip(principals, keytabs):
+            do(programs / "kadmin.local", "addprinc", "-randkey", principal)
+            do(programs / "kadmin.local", "ktadd", "-k", keytab, principal)
+        with running([programs / "krb5kdc", "-n"], log):
+            wait_for("the KDC", lambda: "commencing operation" in log.read_text())
+            yield keytabs
