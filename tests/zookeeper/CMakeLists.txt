@@ -7,6 +7,7 @@ quorate_process_test(zookeeper.words words_test.py)
 quorate_protocol_test(zookeeper.zoo_cfg raft zoo_cfg_test.py)
 # Debian's Python has kazoo.
 quorate_protocol_command(zookeeper.clients raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/clients_test.py)
-foreach(suite sessions bad_input clients zoo_cfg)
+quorate_protocol_command(zookeeper.auth raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/auth_test.py)
+foreach(suite sessions bad_input clients zoo_cfg auth)
   quorate_labelled_test(zookeeper.${suite}_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py --slow)
 endforeach()

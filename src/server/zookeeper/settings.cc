@@ -57,6 +57,7 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   settings.ensemble = ReadEnsemble(properties);
   ReadLimits(properties, &settings.service);
   ReadFeatures(properties, &settings.service);
+  settings.access = ReadAccess(properties, &settings.service);
   PassOverTheRest(properties, &settings.ensemble);
   for (const auto& [key, value] : properties.all()) {
     if (!value.taken) properties.Refuse(key, "no such setting; docs/compat/zookeeper.md lists them");

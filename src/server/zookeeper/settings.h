@@ -9,6 +9,7 @@
 #include "env/posix/host_port.h"
 #include "frontend/zookeeper/options.h"
 #include "server/zookeeper/ensemble/ensemble_settings.h"
+#include "server/zookeeper/auth/access.h"
 #include "server/zookeeper/properties.h"
 #include "server/zookeeper/words/words_settings.h"
 
@@ -18,6 +19,7 @@ struct Settings {
   std::vector<env::HostPort> listen;  // in the clear
 
   frontend::zookeeper::Options service;
+  Access access;
 
   std::uint64_t tick_ms = 2'000;
 
