@@ -8,8 +8,8 @@
 
 #include "env/posix/host_port.h"
 #include "frontend/zookeeper/options.h"
-#include "server/zookeeper/ensemble/ensemble_settings.h"
 #include "server/zookeeper/auth/access.h"
+#include "server/zookeeper/ensemble/ensemble_settings.h"
 #include "server/zookeeper/properties.h"
 #include "server/zookeeper/words/words_settings.h"
 
