@@ -70,7 +70,7 @@ quorate_labelled_test(transactions.databases matrix raft ${Python3_EXECUTABLE} $
 quorate_labelled_test(transactions.paxos matrix paxos ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transactions/transactions_test.py)
 quorate_labelled_test(transactions.zab matrix zab ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transactions/transactions_test.py)
 set_tests_properties(transactions.databases transactions.paxos transactions.zab PROPERTIES SKIP_RETURN_CODE 77)
-quorate_process_test(client_library.programs client_library/client_library_test.py)
+quorate_process_test(client_library client_library/client_library_test.py)
 add_executable(lock_cases client_library/lock_cases.cc)
 target_link_libraries(lock_cases PRIVATE quorate_client_library gtest gtest_main)
 target_compile_options(lock_cases PRIVATE ${QUORATE_TEST_OPTIONS})
