@@ -106,7 +106,7 @@ namespace {
 
 void PrintLeader(const ElectArguments& arguments, const etcdserverpb::RangeResponse& leader) {
   if (arguments.json) {
-    PrintLine(ToJson(leader.kvs(0)).Line());
+    PrintLine(cli::ToJson(leader.kvs(0)).Line());
   } else if (!PrintMessage(leader, arguments)) {
     PrintLine(leader.kvs(0).key());
     PrintLine(leader.kvs(0).value());
