@@ -223,11 +223,85 @@ std::vector<SeededBug> LockBugs() {
   };
 }
 
+std::vector<SeededBug> ZooKeeperSessionBugs() {
+  return {
+      {"zk_former_connection_writes",
+       "a write that travels from the member that a session has left is executed",
+       "what ZooKeeper's SESSIONMOVED is for; see ZOOKEEPER-710 and 2886",
+       {"model", "revision"}},
+      {"zk_member_behind_serves",
+       "a member serves a client that has seen more than it has",
+       "ClickHouse Keeper, pull request 90016",
+       {"zk-order", "zk-session", "zk-watch"}},
+      {"zk_member_behind_says_expired",
+       "a member that has not yet heard of a session calls it expired",
+       "ZooKeeper's followers ask the leader first (REVALIDATE)",
+       {"zk-session"}},
+      {"zk_expired_session_replaced",
+       "who comes back too late gets a new session, and is not told",
+       "ClickHouse Keeper, issue 116690",
+       {"zk-session"}},
+      {"zk_reads_do_not_renew",
+       "reads and pings alone keep no session alive",
+       "ClickHouse Keeper, issue 111102",
+       {"zk-session"}},
+      {"zk_read_overtakes_write",
+       "a read is answered before the write that was sent before it",
+       "ZooKeeper Programmer's Guide: the order of a session's requests",
+       {"zk-order"}},
+      {"zk_sync_without_quorum",
+       "who believes that it leads answers a sync at once",
+       "ZOOKEEPER-1675 and 2136",
+       {"zk-order"}},
+      {"zk_ephemerals_orphaned_by_snapshot",
+       "ephemerals that were loaded from a stored state outlive their session",
+       "ZOOKEEPER-3144",
+       {"revision", "state-hash", "model", "zk-answer", "zk-watch"}},
+  };
+}
+
+std::vector<SeededBug> ZnodeBugs() {
+  return {
+      {"zk_deletion_leaves_pzxid",
+       "the deletion of a child does not move its parent's pzxid",
+       "ClickHouse Keeper, issue 115457",
+       {"zk-answer", "zk-watch"}},
+      {"zk_failed_multi_fires",
+       "a multi that fails fires watches",
+       "ClickHouse Keeper, pull request 79247",
+       {"zk-watch"}},
+      {"zk_multi_fires_in_part",
+       "only the last operation of a multi fires watches",
+       "RaftKeeper, pull request 130",
+       {"zk-watch"}},
+      {"zk_child_watches_not_restored",
+       "setWatches passes over the watches of children",
+       "RaftKeeper, issue 399",
+       {"zk-watch"}},
+      {"zk_recursive_watch_told_of_children",
+       "a recursive watch gets NodeChildrenChanged",
+       "ZOOKEEPER-4475",
+       {"zk-watch"}},
+      {"zk_watches_outlive_connection",
+       "the watches of a closed connection stay",
+       "ClickHouse Keeper, issue 92480",
+       {"accounts", "zk-watch"}},
+      {"zk_event_behind_answer",
+       "a write is answered before its events are sent",
+       "ZooKeeper Programmer's Guide: a client sees the event before the new data",
+       {"zk-watch"}},
+      {"zk_events_lost_in_snapshot",
+       "connections stay open while a snapshot replaces the tree",
+       "ZooKeeper's followers close their connections before they synchronize",
+       {"zk-watch", "zk-order", "zk-answer", "zk-session"}},
+  };
+}
+
 }  // namespace
 
 std::vector<SeededBug> SharedBugs() {
   std::vector<SeededBug> bugs = HostBugs();
-  for (auto* list : {&KeyspaceBugs, &StoreBugs, &LockBugs}) {
+  for (auto* list : {&KeyspaceBugs, &StoreBugs, &LockBugs, &ZooKeeperSessionBugs, &ZnodeBugs}) {
     for (SeededBug& bug : list()) bugs.push_back(std::move(bug));
   }
   return bugs;

@@ -87,6 +87,7 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
     cluster.storage.quota_bytes =
         static_cast<std::int64_t>(random.Between(scenario.quota_kib->low, scenario.quota_kib->high) << 10);
   }
+  if (scenario.zookeeper.high != 0) cluster.storage.machine.reap_znodes_every_ns = kSecond;
   cluster.older_permille = scenario.older_permille;
   cluster.core.phase1_quorum = scenario.phase1_quorum;
   cluster.core.phase2_quorum = scenario.phase2_quorum;

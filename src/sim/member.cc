@@ -136,6 +136,7 @@ struct Member::Life {
   std::unique_ptr<store::MemoryEngine> engine;
   std::unique_ptr<host::GroupHost> host;
   std::unique_ptr<PeerBook> book;  // null unless the table rules
+  std::vector<std::shared_ptr<void>> ports;
 };
 
 Member::Member(MemberOptions options, Scheduler& scheduler, Network& network, Monitor& monitor)
@@ -182,6 +183,14 @@ coord::RequestContext Member::Within(std::uint64_t timeout_ns) const {
 const env::Clock& Member::clock() const {
   CHECK(running());
   return life_->clock;
+}
+env::Executor& Member::executor() {
+  CHECK(running());
+  return life_->executor;
+}
+void Member::Keep(std::shared_ptr<void> port) {
+  CHECK(running());
+  life_->ports.push_back(std::move(port));
 }
 bool Member::leads() const {
   return running() && life_->host->group().status().leadership.role == consensus::Role::kLeader;

@@ -137,6 +137,8 @@ class Member {
   coord::Backend& backend();                                     // what its clients ask
   coord::RequestContext Within(std::uint64_t timeout_ns) const;  // of a request, by its clock
   const env::Clock& clock() const;
+  env::Executor& executor();
+  void Keep(std::shared_ptr<void> port);          // until this life ends, and destroys it first
   std::uint32_t level() const { return level_; }  // the feature level that its build knows
   bool leads() const;
   WatchProbe& probe() { return probe_; }

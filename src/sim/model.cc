@@ -6,6 +6,8 @@
 #include <utility>
 #include <variant>
 
+#include "sim/zookeeper/znode_model.h"
+
 namespace quorate::sim {
 namespace {
 
@@ -109,6 +111,16 @@ const std::vector<coord::RequestOp>& Branch(const coord::TxnRequest& txn, bool s
 
 }  // namespace
 
+Model::Model() : znodes_(std::make_unique<zookeeper::ZnodeModel>(*this)) {}
+Model::~Model() = default;
+
+template <class Body>
+  requires(coord::ZnodeKinds::kHas<Body>)
+coord::CommandOutcome Model::Run(const Body& body) {
+  const auto response = znodes_->Run(body);
+  return response.ok() ? Good(*response) : Refused(response.status().code());
+}
+
 coord::CommandOutcome Model::Execute(const coord::Command& command) {
   // What a former leader stamped says nothing behind a later one.
   if (command.envelope.leader >= newest_leader_) {
@@ -125,6 +137,7 @@ coord::CommandOutcome Model::Execute(const coord::Command& command) {
                   : std::visit([this](const auto& body) { return Run(body); }, command.body);
   }
   if (events_.contains(revision_ + 1)) ++revision_;
+  znodes_->Settle(command.body);
   locks_.Settle();
   outcome.revision = revision_;
   return outcome;

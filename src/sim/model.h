@@ -2,11 +2,12 @@
 // nothing removed. Executes the decided commands once and says what each outcome, read and event must be.
 //
 // Used by sim/model_checker. It knows the commands that the workload makes: put, delete range, transaction (nested
-// too), compaction, leases, and by LockModel locks. Thread rule: one thread.
+// too), compaction, leases, by LockModel locks, and by ZnodeModel znodes. Thread rule: one thread.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -18,8 +19,15 @@
 
 namespace quorate::sim {
 
+namespace zookeeper {
+class ZnodeModel;
+}
+
 class Model {
  public:
+  Model();
+  ~Model();
+
   coord::CommandOutcome Execute(const coord::Command& command);
 
   Revision revision() const { return revision_; }
@@ -42,9 +50,11 @@ class Model {
   };
   const std::map<std::int64_t, Lease>& leases() const { return leases_; }
   const LockModel& locks() const { return locks_; }
+  const zookeeper::ZnodeModel& znodes() const { return *znodes_; }
 
  private:
   friend class LockModel;
+  friend class zookeeper::ZnodeModel;
   using Path = std::vector<bool>;  // which branch each transaction takes, in order of execution
 
   coord::CommandOutcome Run(const coord::PutRequest& put);
@@ -70,7 +80,7 @@ class Model {
   coord::CommandOutcome Run(const coord::RenewSessionsRequest& renew);
   // Nobody in the simulator has a name: these are not proposed there.
   template <class Body>
-    requires(coord::kIsAuthBody<Body> || coord::ZnodeKinds::kHas<Body>)
+    requires(coord::kIsAuthBody<Body>)
   coord::CommandOutcome Run(const Body&) {
     return {};
   }
@@ -84,6 +94,10 @@ class Model {
     if (response.ok()) outcome.body = *response;
     return outcome;
   }
+
+  template <class Body>
+    requires(coord::ZnodeKinds::kHas<Body>)
+  coord::CommandOutcome Run(const Body& body);
 
   // By the locks, for the command that runs.
   bool MayWrite(const std::string& key, const std::string& end = {}) const {
@@ -124,6 +138,7 @@ class Model {
   std::map<Revision, std::vector<store::Event>> events_;          // those of revision_ + 1 are of the open command
   std::map<std::int64_t, Lease> leases_;
   LockModel locks_{*this};
+  std::unique_ptr<zookeeper::ZnodeModel> znodes_;
   coord::Envelope envelope_;         // of the command that runs
   std::vector<coord::Fence> shown_;  // by its compares, or the session that it ends
 };

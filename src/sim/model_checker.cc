@@ -72,6 +72,10 @@ Verdict ModelChecker::CheckLeases(const coord::Command& command, const std::map<
     if (!before.contains(id)) lease_renewed_[id] = stamped_at_ns;
   } else if (const auto* renewed = std::get_if<coord::RenewSessionsRequest>(&command.body)) {
     for (const SessionId id : renewed->ids) lease_renewed_[static_cast<std::int64_t>(id.value)] = stamped_at_ns;
+  } else if (const auto* opened = std::get_if<coord::OpenZnodeSession>(&command.body)) {
+    lease_renewed_[static_cast<std::int64_t>(opened->id.value)] = stamped_at_ns;
+  } else if (const auto* attach = std::get_if<coord::AttachZnodeSession>(&command.body)) {
+    lease_renewed_[static_cast<std::int64_t>(attach->id.value)] = stamped_at_ns;
   } else if (const auto* kept = std::get_if<coord::RenewLock>(&command.body)) {
     lease_renewed_[kept->of.session] = stamped_at_ns;
   }

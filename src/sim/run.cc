@@ -22,6 +22,7 @@
 #include "sim/session_clients.h"
 #include "sim/trace/recorder.h"
 #include "sim/workload.h"
+#include "sim/zookeeper/clients.h"
 
 namespace quorate::sim {
 namespace {
@@ -52,6 +53,7 @@ class Simulation {
         collections_(options.seed, options.scenario, cluster_),
         sessions_(options.seed, options.scenario, cluster_),
         locks_(options.seed, options.scenario, cluster_),
+        zookeeper_(options.seed, options.scenario, cluster_),
         churn_(options.seed, cluster_),
         nemesis_(DrawNemesis(options, random_), cluster_, churn_) {}
 
@@ -62,6 +64,7 @@ class Simulation {
     background_.Start();
     sessions_.Start();
     locks_.Start();
+    zookeeper_.Start();
     collections_.Start();
     churn_.Start();
     nemesis_.Start();
@@ -105,6 +108,7 @@ class Simulation {
     background_.Stop();
     sessions_.Stop();
     locks_.Stop();
+    zookeeper_.Stop();
     collections_.Stop();
     // A newcomer may stay behind as long as clients write as fast as it reads.
     for (std::uint64_t turn = 0; turn < kRecoveryTurnsMax && churn_.busy(); ++turn) {
@@ -230,6 +234,7 @@ class Simulation {
     for (Member* member : Members()) {
       CheckAccounts(*member, member->group().accounts());
       CheckAccounts(*member, member->machine().accounts());
+      CheckAccounts(*member, zookeeper_.AccountsOf(member->id()));
     }
     return !cluster_.monitor().violated();
   }
@@ -260,6 +265,7 @@ class Simulation {
                           [&](const std::string& key, Revision at) { return ReadAtRevision(machine, key, at); }));
     }
     collections_.Judge();
+    zookeeper_.Judge();
     monitor.CheckLeasesEnded();
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
@@ -346,6 +352,7 @@ class Simulation {
   Collections collections_;
   SessionClients sessions_;
   LockClients locks_;
+  zookeeper::Clients zookeeper_;
   Churn churn_;
   Nemesis nemesis_;
   std::pair<std::uint64_t, std::uint64_t> good_asked_;      // operations of the clients, until they stopped

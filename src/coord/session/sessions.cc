@@ -173,6 +173,7 @@ Result<std::uint64_t> Sessions::Move(SessionId id, std::uint64_t ttl_ms, std::ui
 Status Sessions::CheckTurn(SessionId id, std::uint64_t sequence) const {
   const std::optional<std::uint64_t> last = LastSequence(id);
   if (!last) return errors::SessionNotFound(id);
+  if (QUORATE_BUG(zk_former_connection_writes) && sequence / kSequenceLeap < *last / kSequenceLeap) return {};
   if (sequence <= *last) {
     return QUORATE_BUG(coord_session_command_twice) ? Status() : errors::SessionTurnTaken(id, sequence);
   }

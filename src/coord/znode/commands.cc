@@ -4,6 +4,7 @@
 #include <charconv>
 #include <string>
 
+#include "base/bug.h"
 #include "coord/errors.h"
 #include "coord/znode/chores.h"
 #include "coord/znode/paths.h"
@@ -26,6 +27,7 @@ Result<ZnodesWritten> Execute(const WriteZnodes& write, const Execution& run) {
   ZnodeTransaction transaction(run);
   ZnodesWritten written;
   for (const ZnodeOp& op : write.ops) {
+    if (QUORATE_BUG(zk_multi_fires_in_part)) run.znode_feed.ForgetEvents();
     written.code = transaction.Run(write, op, &written.results.emplace_back());
     if (written.code == ZnodeCode::kOk) continue;
     written.results.pop_back();

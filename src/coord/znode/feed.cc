@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/bug.h"
 #include "coord/state.h"
 
 namespace quorate::coord {
@@ -19,6 +20,7 @@ std::optional<std::uint64_t> ZnodeFeed::LastSequence(SessionId session) const {
 }
 
 void ZnodeFeed::TellListener(const Envelope& envelope, const CommandOutcome& outcome) {
+  if (QUORATE_BUG(zk_event_behind_answer)) listener_->OnExecuted(envelope.session, envelope.sequence, outcome);
   for (const ZnodeEvent& event : std::exchange(events_, {})) listener_->OnEvent(event);
   if (envelope.session) listener_->OnExecuted(envelope.session, envelope.sequence, outcome);
   for (const SessionId session : std::exchange(detached_, {})) listener_->OnDetached(session);

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <string>
 
+#include "base/bug.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::coord {
@@ -113,7 +114,7 @@ void ZnodeTransaction::Remove(std::string_view path) {
   const Znode node = tree_.Find(path).value_or(Znode());
   const Znode parent = tree_.Find(above).value_or(Znode());
   tree_.Erase(path);
-  tree_.SetCounts(above, {tree_.CountsOf(above, parent).created, zxid_});
+  if (!QUORATE_BUG(zk_deletion_leaves_pzxid)) tree_.SetCounts(above, {tree_.CountsOf(above, parent).created, zxid_});
   quotas_.Count(path, {-1, -std::ssize(node.data)});
   Note(ZnodeEvent::Type::kDeleted, path, node);
   Note(ZnodeEvent::Type::kChildrenChanged, above, parent);
@@ -217,7 +218,7 @@ void ZnodeTransaction::Commit() {
 
 void ZnodeTransaction::Rollback() {
   tree_.Rollback();
-  run_.znode_feed.ForgetEvents();
+  if (!QUORATE_BUG(zk_failed_multi_fires)) run_.znode_feed.ForgetEvents();
 }
 
 }  // namespace quorate::coord

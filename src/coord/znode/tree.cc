@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/bug.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::coord {
@@ -53,6 +54,7 @@ ZnodeTree::ZnodeTree(Tables& tables) : tables_(tables), acls_(tables) {
   tables_.Scan(store::Table::kZnode, [this](std::string_view key, std::string_view row) {
     if (key.empty() || !Load(key, row)) tables_.Damaged("the table of znodes");
   });
+  if (QUORATE_BUG(zk_ephemerals_orphaned_by_snapshot)) ephemerals_.clear();
 }
 
 bool ZnodeTree::Load(std::string_view key, std::string_view row) {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/bug.h"
 #include "coord/errors.h"
 #include "coord/znode/acls.h"
 #include "frontend/zookeeper/reads.h"
@@ -85,7 +86,7 @@ bool Connection::TakeFrame(std::string_view frame) {
     TakeHello(frame);
     return true;
   }
-  Touch();
+  if (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty()) Touch();
   JuteReader in(frame);
   const Request request{in.Int(), static_cast<Op>(in.Int()), heard_ns_};
   const bool offered = request.op < Op::kFilteredList || service_.options_.clickhouse_operations;
@@ -99,7 +100,7 @@ bool Connection::TakeFrame(std::string_view frame) {
 }
 
 bool Connection::TakeRead(const Request& request, std::string_view body) {
-  if (queue_.empty()) {
+  if (queue_.empty() || QUORATE_BUG(zk_read_overtakes_write)) {
     AnswerNow(request, body);
     return true;
   }
@@ -263,7 +264,7 @@ void Connection::Close(std::string_view why) {
   stalled_ = false;
   heard_ns_ = service_.around_.clock.MonotonicNs();
   while (!queue_.empty()) Dequeue();
-  service_.watches_.data.RemoveAll(id_);
+  if (!QUORATE_BUG(zk_watches_outlive_connection)) service_.watches_.data.RemoveAll(id_);
   service_.watches_.children.RemoveAll(id_);
   if (std::exchange(attached_, false)) service_.by_session_.erase(session_.value);
   wake_();

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bug.h"
 #include "coord/errors.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
@@ -61,6 +62,10 @@ void Connection::TakeHello(std::string_view frame) {
 void Connection::Greet(const Hello& hello, bool current) {
   const Service::Surroundings& around = service_.around_;
   const bool behind = hello.seen > around.feed.revision();
+  if (QUORATE_BUG(zk_member_behind_serves) && behind && around.feed.LastSequence(session_)) return Welcome(hello);
+  if (QUORATE_BUG(zk_member_behind_says_expired) && session_ && !around.feed.LastSequence(session_))
+    return TellExpired(hello);
+  if (QUORATE_BUG(zk_expired_session_replaced) && current && !around.feed.LastSequence(session_)) session_ = {};
   if (behind || (session_ && !HasPassword(around.feed.tree(), session_, hello.password))) {
     if (read_only_ || around.feed.tree().importing()) return Close();
     if (current) return behind ? Close("it has seen a higher zxid than this cluster has") : TellExpired(hello);
@@ -184,13 +189,17 @@ void Connection::TakeSasl(const Request& request, JuteReader in) {
 void Connection::Sync(const Request& request, JuteReader in) {
   const std::optional<std::string> path(in.Buffer());
   if (!in.ok()) return Reply(request, Code::kMarshalling);
-  service_.around_.backend.ReadBarrier({}, Await([this, request, path](const Status& passed) {
-                                         if (!passed.ok()) return Close("a sync failed: " + passed.message());
-                                         Reply(request, [&](JuteWriter* out) {
-                                           out->Buffer(path);
-                                           return Code::kOk;
-                                         });
-                                       }));
+  auto answer = Await([this, request, path](const Status& passed) {
+    if (!passed.ok()) return Close("a sync failed: " + passed.message());
+    Reply(request, [&](JuteWriter* out) {
+      out->Buffer(path);
+      return Code::kOk;
+    });
+  });
+  coord::Backend& backend = service_.around_.backend;
+  if (QUORATE_BUG(zk_sync_without_quorum) && backend.cluster().leader == backend.cluster().self)
+    return answer(Status());
+  backend.ReadBarrier({}, std::move(answer));
 }
 
 void Connection::Reconfigure(const Request& request, JuteReader in) {

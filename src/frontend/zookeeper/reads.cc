@@ -3,6 +3,7 @@
 #include <array>
 #include <string>
 
+#include "base/bug.h"
 #include "base/quantities.h"
 #include "coord/znode/tree.h"
 
@@ -257,6 +258,7 @@ Code RestoreWatches(const Asker& asker, Op op, std::string_view body, std::vecto
     restore(path, asker.tree.Find(path).has_value(), Type::kCreated, asker.watches.data);
   }
   for (const std::string_view path : children) {
+    if (QUORATE_BUG(zk_child_watches_not_restored)) break;
     const std::optional<coord::Znode> node = asker.tree.Find(path);
     const bool fires = !node || asker.tree.CountsOf(path, *node).pzxid > seen;
     restore(path, fires, node ? Type::kChildrenChanged : Type::kDeleted, asker.watches.children);

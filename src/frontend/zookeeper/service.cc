@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bug.h"
 #include "base/log.h"
 #include "coord/znode/tree.h"
 
@@ -83,7 +84,8 @@ void Service::OnEvent(const coord::ZnodeEvent& event) {
   std::vector<ConnectionId> told;
   if (event.type != Type::kChildrenChanged) watches_.data.Fire(event.path, true, &told);
   if (event.type == Type::kChildrenChanged || event.type == Type::kDeleted) {
-    watches_.children.Fire(event.path, event.type == Type::kDeleted, &told);
+    watches_.children.Fire(event.path, event.type == Type::kDeleted || QUORATE_BUG(zk_recursive_watch_told_of_children),
+                           &told);
   }
   std::sort(told.begin(), told.end());
   told.erase(std::unique(told.begin(), told.end()), told.end());
@@ -107,7 +109,7 @@ void Service::OnDetached(SessionId session) {
 
 // Clients set their watches again when they come back, and so hear of what they have missed.
 void Service::OnReplaced() {
-  CloseAll();
+  if (!QUORATE_BUG(zk_events_lost_in_snapshot)) CloseAll();
   for (const auto& [session, address] : std::map(opened_from_)) ForgetSessionIfEnded(session);
 }
 
