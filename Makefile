@@ -42,7 +42,7 @@ image: build packages-image
 test test-full: packages-zookeeper packages-zookeeper-clients
 test-full: packages-zookeeper-users
 
-test: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
+test: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests
 
 test-full: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
