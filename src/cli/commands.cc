@@ -4,6 +4,7 @@
 
 #include "cli/flag_kinds.h"
 #include "cli/kubernetes/command.h"
+#include "cli/zookeeper/commands.h"
 
 namespace quorate::cli {
 
@@ -30,8 +31,10 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddDefrag(app, action);
   AddCheck(app, action);
   AddImport(app, action);
+  zookeeper::AddImport(*app.get_subcommand("import"), action);
   AddMirror(app, action);
   AddDtx(app, action);
+  zookeeper::AddZnode(app, action);
   AddAuth(app, action);
   AddUser(app, action);
   AddRole(app, action);

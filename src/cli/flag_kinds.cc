@@ -22,22 +22,20 @@ struct Kind {
 constexpr Kind kKinds[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
-     "--verify-wait --fault-at --ttl --wait --hold --every TTL "},
+     "--verify-wait --fault-at --ttl --wait --hold --backup-age --every TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes "},
-    {FlagKind::kList, " --endpoints --to --peer --pids ENDPOINT DESTINATION "},
-    {FlagKind::kTime, " --backup-age "},
-    {FlagKind::kList, " --ignore "},
-    {FlagKind::kText, " --backups "},
+    {FlagKind::kList, " --endpoints --to --peer --pids --ignore --servers --voters SERVERS ENDPOINT DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
-     "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep REVISION TOKEN "},
+     "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep --if-version REVISION "
+     "TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
      "--from-cacert --from-cert --from-key --from-user --from-password --new-user-password --config --consistency "
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch PREFIX TICKET "
-     "TYPE VALUE --databases --password-file --why --listen ID OUTCOME "}};
+     "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // As CLI11 reads numbers. What it writes into is an integer if `whole`.
 std::string Seconds(std::string& text, bool whole) {

@@ -23,7 +23,7 @@ struct CommandGroup {
 // What is in none stands under "More".
 constexpr CommandGroup kCommandGroups[] = {
     {"Servers", " serve local kubernetes upgrade recover "},
-    {"Keys", " get put del txn watch compact kv dtx "},
+    {"Keys", " get put del txn watch compact kv dtx znode "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member move-leader alarm defrag "},
     {"Data", " snapshot import make-mirror "},

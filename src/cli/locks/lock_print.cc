@@ -12,6 +12,7 @@
 #include "cli/lease_id.h"
 #include "cli/output.h"
 #include "cli/table.h"
+#include "coord/znode/paths.h"
 
 namespace quorate::cli {
 namespace {
@@ -38,8 +39,16 @@ std::string Person(const std::string& text, const std::string& user) {
   return Printable((text.empty() ? "-" : text) + (user.empty() ? "" : " (user " + user + ")"));
 }
 
+// Empty: it guards keys.
+std::string GuardedZnode(std::string_view prefix) {
+  if (!prefix.starts_with(coord::GuardedKeyOf("/")) || !prefix.ends_with('/')) return {};
+  return std::string(coord::ParentOf(prefix.substr(coord::kZnodeGuardPrefix.size())));
+}
+
 std::string GuardsText(const v1::Lock& lock) {
-  return lock.guards().empty() ? "-" : Printable(cli::Joined({lock.guards().begin(), lock.guards().end()}, " "));
+  std::vector<std::string> guards;
+  for (const std::string& prefix : lock.guards()) guards.push_back(GuardText(prefix));
+  return guards.empty() ? "-" : Printable(cli::Joined(guards, " "));
 }
 
 JsonObject TicketJson(const std::string& lock, const v1::Ticket& ticket) {
@@ -58,7 +67,10 @@ void PrintLocksAsJson(const v1::ListLocksResponse& list) {
     std::vector<JsonObject> guards;
     for (const v1::Ticket& ticket : lock.holders()) holders.push_back(TicketJson(lock.name(), ticket));
     for (const v1::Ticket& ticket : lock.waiters()) waiters.push_back(TicketJson(lock.name(), ticket));
-    for (const std::string& prefix : lock.guards()) guards.push_back(JsonObject().AddBytes("prefix", prefix));
+    for (const std::string& prefix : lock.guards()) {
+      guards.push_back(JsonObject().AddBytes("prefix", prefix));
+      if (const std::string path = GuardedZnode(prefix); !path.empty()) guards.back().AddBytes("znode", path);
+    }
     JsonObject out;
     out.AddBytes("name", lock.name()).Add("newest_token", lock.newest_token());
     out.Add("holder_count", lock.holder_count()).Add("waiter_count", lock.waiter_count());
@@ -98,6 +110,11 @@ std::string EdgeText(const LockEdge& edge) {
 }
 
 }  // namespace
+
+std::string GuardText(const std::string& prefix) {
+  const std::string path = GuardedZnode(prefix);
+  return path.empty() ? prefix : "znode:" + path;
+}
 
 void PrintLocks(const v1::ListLocksResponse& list, bool json) {
   if (json) return PrintLocksAsJson(list);

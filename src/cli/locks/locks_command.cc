@@ -16,6 +16,7 @@
 #include "cli/locks/lock_print.h"
 #include "cli/locks/run.h"
 #include "cli/output.h"
+#include "coord/znode/paths.h"
 
 namespace quorate::cli {
 namespace {
@@ -35,6 +36,7 @@ struct LocksArguments : ConnectionArguments, LockWish {
   std::string why;
   bool incidents = false;
   bool dot = false;
+  bool znode = false;  // the prefix is a path
   bool to_write = false;
 };
 
@@ -112,16 +114,19 @@ int CheckLock(const LocksArguments& arguments) {
 }
 
 int SetGuard(const LocksArguments& arguments, bool on) {
+  if (arguments.znode && !coord::IsValidPath(arguments.prefix)) {
+    return FailToRun(arguments.command, "\"" + Printable(arguments.prefix) + "\" is no path of a znode, like /a/b");
+  }
   v1::GuardRequest request;
   request.set_name(arguments.name);
-  request.set_prefix(arguments.prefix);
+  request.set_prefix(arguments.znode ? coord::GuardedKeyOf(arguments.prefix) : arguments.prefix);
   request.set_who(arguments.who);
   request.set_why(arguments.why);
   const std::string_view path = on ? client::path::kLocksGuard : client::path::kLocksUnguard;
   return CallLocks<v1::GuardResponse>(arguments, path, Effect::kWrite, request, [&](const auto& answer) {
     const char* const verb = on ? " guards " : answer.changed() ? " no longer guards " : " did not guard ";
     return SayEither(arguments, JsonObject().Add("changed", answer.changed()),
-                     arguments.name + verb + arguments.prefix);
+                     arguments.name + verb + GuardText(request.prefix()));
   });
 }
 
@@ -276,7 +281,10 @@ void AddOperatorsCommands(const LocksCommands& to) {
                                       [](const auto& given) { return SetGuard(given, true); });
   CLI::App* const unguard =
       to.AddNamed("unguard", "End that; recorded.", [](const auto& given) { return SetGuard(given, false); });
-  for (CLI::App* const command : {guard, unguard}) command->add_option("PREFIX", all.prefix, "of the keys")->required();
+  for (CLI::App* const command : {guard, unguard}) {
+    command->add_option("PREFIX", all.prefix, "of the keys")->required();
+    command->add_flag("--znode", all.znode, "PREFIX is a path: that znode and all below it");
+  }
   CLI::App* const force = to.AddNamed("break", "Take a lock from its holders; recorded.", BreakHolders);
   force->add_option("--ticket", all.ticket, "this holder or waiter alone, as show names it")
       ->check(CLI::PositiveNumber);

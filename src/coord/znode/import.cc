@@ -1,9 +1,11 @@
 // The execution of ImportZnodes: znodes are taken as they are given, with another server's zxids and counters.
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "coord/lock/texts.h"
 #include "coord/znode/commands.h"
+#include "coord/znode/digest.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/transaction.h"
 
@@ -41,6 +43,12 @@ bool FitsIn(const ImportedZnode& node, const ZnodeTree& tree) {
 void PutImported(const ImportedZnode& imported, const Execution& run) {
   ZnodeTree& tree = run.state.znodes;
   const ZnodeStat& stat = imported.stat;
+  if (imported.path == kConfigZnode) {  // it goes on to list this cluster's members
+    Znode config = tree.Find(kConfigZnode).value_or(Znode());
+    config.acl = tree.Intern(imported.acl);
+    config.aversion = stat.aversion;
+    return tree.Put(kConfigZnode, config);
+  }
   const Znode node{.lifetime = imported.lifetime,
                    .czxid = stat.czxid,
                    .mzxid = stat.mzxid,
@@ -59,6 +67,24 @@ void PutImported(const ImportedZnode& imported, const Execution& run) {
   if (has.created != stat.cversion || has.pzxid != stat.pzxid) {
     tree.SetCounts(imported.path, {stat.cversion, stat.pzxid});
   }
+}
+
+std::uint64_t DigestOfTree(const ZnodeTree& tree) {
+  std::uint64_t sum = 0;
+  ImportedZnode seen;
+  for (std::string& path : tree.Subtree("/")) {
+    const Znode node = tree.Find(path).value_or(Znode());
+    seen.data = node.data;
+    seen.null_data = node.null_data;
+    seen.acl = *tree.AclOf(node);
+    seen.lifetime = node.lifetime;
+    seen.ttl_ms = node.ttl_ms;
+    seen.stat = tree.StatOf(path, node);
+    seen.stat.cversion = tree.CountsOf(path, node).created;
+    seen.path = std::move(path);
+    sum += DigestOf(seen);
+  }
+  return sum;
 }
 
 // A session that cannot be opened is one that has expired: its client is told so.
@@ -86,6 +112,7 @@ std::uint64_t AddsBytes(const ImportZnodes& step) {
 Result<ZnodesChanged> Execute(const ImportZnodes& step, const Execution& run) {
   ZnodeTree& tree = run.state.znodes;
   RETURN_IF_ERROR(CheckStep(step, tree));
+  if (AsksForDigest(step)) return ZnodesChanged{DigestOfTree(tree)};
   tree.Plant();
   if (step.begins) EraseSubtree("/", &tree);
   for (const std::string& path : step.erase) EraseSubtree(path, &tree);

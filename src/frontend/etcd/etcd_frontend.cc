@@ -9,6 +9,7 @@
 #include "frontend/etcd/auth/simple_tokens.h"
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/cluster/downgrade.h"
+#include "frontend/etcd/cluster/import_znodes.h"
 #include "frontend/etcd/cluster/snapshot_call.h"
 #include "frontend/etcd/errors.h"
 #include "frontend/etcd/http/gateway.h"
@@ -87,6 +88,7 @@ void AddOperations(MethodTable* table) {
       }};
   methods["Maintenance/MoveLeader"] = {.unary = kUnary<&Services::maintenance, &MaintenanceService::MoveLeader>};
   methods["Maintenance/Downgrade"] = {.unary = Downgrade};
+  methods["quorate.v1.Znodes/Import"] = {.unary = ImportZnodes};
 }
 
 void AddAuth(MethodTable* table) {
@@ -265,9 +267,10 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::OpenAsServer(std::string_view pa
 }
 
 bool EtcdFrontend::HasService(std::string_view service) const {
-  constexpr std::array<std::string_view, 8> kOthers = {"quoratepb.Cluster",
+  constexpr std::array<std::string_view, 9> kOthers = {"quoratepb.Cluster",
                                                        "quorate.v1.Locks",
                                                        "quorate.v1.Transactions",
+                                                       "quorate.v1.Znodes",
                                                        "v3lockpb.Lock",
                                                        "v3electionpb.Election",
                                                        "grpc.health.v1.Health",

@@ -34,6 +34,7 @@ constexpr const char* kServices[] = {"etcdserverpb.Auth",
                                      "grpc.reflection.v1alpha.ServerReflection",
                                      "quorate.v1.Locks",
                                      "quorate.v1.Transactions",
+                                     "quorate.v1.Znodes",
                                      "quoratepb.Cluster",
                                      "v3electionpb.Election",
                                      "v3lockpb.Lock"};

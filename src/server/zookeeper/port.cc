@@ -9,6 +9,7 @@
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
 #include "server/zookeeper/ensemble/reconfig.h"
+#include "server/zookeeper/opening.h"
 #include "server/zookeeper/settings.h"
 #include "server/zookeeper/socket.h"
 #include "server/zookeeper/words/figures.h"
@@ -72,9 +73,11 @@ class OpenPort final : public Port {
           client->Serve(service_);
         });
     acceptors_.push_back(acceptor);
-    RETURN_IF_ERROR(acceptor->Bind(address.host, address.port).status());
-    acceptor->Accept();
-    return Status::Ok();
+    return opening_.Add([acceptor, address] {
+      RETURN_IF_ERROR(acceptor->Bind(address.host, address.port).status());
+      acceptor->Accept();
+      return Status::Ok();
+    });
   }
 
   const Surroundings around_;
@@ -85,6 +88,7 @@ class OpenPort final : public Port {
   Facts facts_{around_, service_, roster_};
   HttpPorts http_{around_.reactor, facts_};
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
+  Opening opening_{settings_.await_import, around_.host.machine().znodes(), around_.executor};
 };
 
 }  // namespace

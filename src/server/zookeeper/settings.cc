@@ -52,6 +52,7 @@ void ReadFeatures(Properties& given, frontend::zookeeper::Options* options) {
 Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties properties) {
   Settings settings;
   settings.listen = std::move(listen);
+  properties.TakeSwitch("awaitImport", &settings.await_import);
   ReadTimes(properties, &settings);
   settings.words = ReadWords(properties, settings.listen);
   settings.ensemble = ReadEnsemble(properties);

@@ -17,6 +17,7 @@ namespace quorate::server::zookeeper {
 
 struct Settings {
   std::vector<env::HostPort> listen;  // in the clear
+  bool await_import = false;          // opening.h
 
   frontend::zookeeper::Options service;
   Access access;

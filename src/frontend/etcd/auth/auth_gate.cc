@@ -50,6 +50,7 @@ void AddOperations(Rules* rules) {
                                       "/etcdserverpb.Cluster/MemberPromote",
                                       "/quoratepb.Cluster/MemberReplace",
                                       "/quoratepb.Cluster/FinishUpgrade",
+                                      "/quorate.v1.Znodes/Import",
                                       "/etcdserverpb.Maintenance/Hash",
                                       "/etcdserverpb.Maintenance/HashKV",
                                       "/etcdserverpb.Maintenance/Defragment",

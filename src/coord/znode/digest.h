@@ -1,0 +1,20 @@
+// The digest by which an import checks its copy. A tree's is the sum of its znodes', so their order does not matter.
+// It finds accidents, not forgeries.
+//
+// For import.cc and `quorate import zookeeper`, whose versions may differ: it must not change. Any thread.
+#pragma once
+
+#include <cstdint>
+
+#include "coord/znode/types.h"
+
+namespace quorate::coord {
+
+std::uint64_t DigestOf(const ImportedZnode& node);
+
+// Such a step is answered with the tree's digest in place of its size.
+inline bool AsksForDigest(const ImportZnodes& step) {
+  return !step.begins && step.erase.empty() && step.put.empty() && step.ends_at == 0;
+}
+
+}  // namespace quorate::coord
