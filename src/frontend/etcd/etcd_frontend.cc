@@ -124,13 +124,13 @@ constexpr StreamMethod kStandard =
 // Of other packages, by their whole names.
 void AddRecipes(MethodTable* table) {
   auto& methods = *table;
-  methods["v3lockpb.Lock/Lock"] = {.stream = kRecipe<&LockService::OpenLock>};
-  methods["v3lockpb.Lock/Unlock"] = {.stream = kRecipe<&LockService::OpenUnlock>};
-  methods["v3electionpb.Election/Campaign"] = {.stream = kRecipe<&LockService::OpenCampaign>};
-  methods["v3electionpb.Election/Proclaim"] = {.stream = kRecipe<&LockService::OpenProclaim>};
-  methods["v3electionpb.Election/Leader"] = {.stream = kRecipe<&LockService::OpenLeader>};
-  methods["v3electionpb.Election/Observe"] = {.stream = kRecipe<&LockService::OpenObserve>};
-  methods["v3electionpb.Election/Resign"] = {.stream = kRecipe<&LockService::OpenResign>};
+  methods["v3lockpb.Lock/Lock"] = {.stream = kRecipe<&RecipesService::OpenLock>};
+  methods["v3lockpb.Lock/Unlock"] = {.stream = kRecipe<&RecipesService::OpenUnlock>};
+  methods["v3electionpb.Election/Campaign"] = {.stream = kRecipe<&RecipesService::OpenCampaign>};
+  methods["v3electionpb.Election/Proclaim"] = {.stream = kRecipe<&RecipesService::OpenProclaim>};
+  methods["v3electionpb.Election/Leader"] = {.stream = kRecipe<&RecipesService::OpenLeader>};
+  methods["v3electionpb.Election/Observe"] = {.stream = kRecipe<&RecipesService::OpenObserve>};
+  methods["v3electionpb.Election/Resign"] = {.stream = kRecipe<&RecipesService::OpenResign>};
 }
 
 template <auto open>
@@ -237,7 +237,7 @@ EtcdFrontend::EtcdFrontend(coord::Backend& backend, env::Executor& executor, env
       gateway_(std::make_unique<Gateway>(
           executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); })) {
   const OpenCall open = [this](std::string_view path, net::ServerCall& call) { return Open(path, call); };
-  services_->recipes = std::make_unique<LockService>(executor, open);
+  services_->recipes = std::make_unique<RecipesService>(executor, open);
   services_->transactions = std::make_unique<TransactionsService>(executor, random, open);
 }
 

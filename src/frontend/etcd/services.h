@@ -14,7 +14,7 @@
 #include "frontend/etcd/kv/kv_service.h"
 #include "frontend/etcd/lease/lease_service.h"
 #include "frontend/etcd/locks/locks_service.h"
-#include "frontend/etcd/recipes/lock_service.h"
+#include "frontend/etcd/recipes/recipes_service.h"
 #include "frontend/etcd/transactions/transactions_service.h"
 #include "frontend/etcd/watch/watch_service.h"
 #include "frontend/etcd/wiring.h"
@@ -40,7 +40,7 @@ struct Services {
   MaintenanceService maintenance{wiring};
   HttpEndpoints http{wiring};
   // Set by EtcdFrontend, through which they call the others.
-  std::unique_ptr<LockService> recipes;
+  std::unique_ptr<RecipesService> recipes;
   std::unique_ptr<TransactionsService> transactions;
 };
 

@@ -1,7 +1,7 @@
 // Acquisition: the way of one caller to a lock, or to the lead of an election, as etcd's concurrency package goes it:
 // put a key of one's own under the name, wait until no key of an earlier create revision is left, look at it again.
 //
-// Made by LockService for each Lock and Campaign, and owned by it until `over`. Thread rule: the reactor's thread.
+// Made by RecipesService for each Lock and Campaign, and owned by it until `over`. Thread rule: the reactor's thread.
 // Invariants:
 //  1. `done` is called at most once, from the executor, and not after Cancel.
 //  2. Who fails or is cancelled leaves no key and no lease of its own behind: cleaning up waits for what is under way.

@@ -1,7 +1,7 @@
 // ObserveCall: one call of v3electionpb.Election.Observe: who leads, what the leader proclaims, and who follows it.
 //
-// Made by LockService per call. Thread rule: the reactor's thread. While more than net::kCallQueueCapBytes wait for the
-// client, what the leader proclaims is passed over: the last one is told when there is room again.
+// Made by RecipesService per call. Thread rule: the reactor's thread. While more than net::kCallQueueCapBytes wait for
+// the client, what the leader proclaims is passed over: the last one is told when there is room again.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-#include "frontend/etcd/recipes/lock_service.h"
+#include "frontend/etcd/recipes/recipes_service.h"
 
 #include <string>
 #include <string_view>
@@ -31,7 +31,7 @@ Status MissingLeaderKey() {
 template <class Request>
 class SteppedCall : public net::CallHandler {
  public:
-  SteppedCall(LockService& service, net::ServerCall& call)
+  SteppedCall(RecipesService& service, net::ServerCall& call)
       : service_(service),
         caller_(std::make_shared<const Caller>(call)),
         steps_(service.executor(), service.open(), caller_),
@@ -49,7 +49,7 @@ class SteppedCall : public net::CallHandler {
  protected:
   virtual void Run(const Request& request) = 0;
 
-  LockService& service_;
+  RecipesService& service_;
   const std::shared_ptr<const Caller> caller_;
   LocalSteps steps_;
   Reply reply_;
@@ -219,8 +219,8 @@ class LeaderCall final : public SteppedCall<v3electionpb::LeaderRequest> {
 
 }  // namespace
 
-Acquisition* LockService::Acquire(std::shared_ptr<const Caller> caller, Acquisition::Want want,
-                                  Acquisition::Done done) {
+Acquisition* RecipesService::Acquire(std::shared_ptr<const Caller> caller, Acquisition::Want want,
+                                     Acquisition::Done done) {
   const auto self = std::make_shared<Acquisition*>(nullptr);
   auto acquisition = std::make_unique<Acquisition>(executor_, open_, std::move(caller), std::move(want),
                                                    std::move(done), [this, self] { acquisitions_.erase(*self); });
@@ -230,25 +230,25 @@ Acquisition* LockService::Acquire(std::shared_ptr<const Caller> caller, Acquisit
   return begun;
 }
 
-std::unique_ptr<net::CallHandler> LockService::OpenLock(net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> RecipesService::OpenLock(net::ServerCall& call) {
   return std::make_unique<LockCall>(*this, call);
 }
-std::unique_ptr<net::CallHandler> LockService::OpenUnlock(net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> RecipesService::OpenUnlock(net::ServerCall& call) {
   return std::make_unique<UnlockCall>(*this, call);
 }
-std::unique_ptr<net::CallHandler> LockService::OpenCampaign(net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> RecipesService::OpenCampaign(net::ServerCall& call) {
   return std::make_unique<CampaignCall>(*this, call);
 }
-std::unique_ptr<net::CallHandler> LockService::OpenProclaim(net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> RecipesService::OpenProclaim(net::ServerCall& call) {
   return std::make_unique<ProclaimCall>(*this, call);
 }
-std::unique_ptr<net::CallHandler> LockService::OpenLeader(net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> RecipesService::OpenLeader(net::ServerCall& call) {
   return std::make_unique<LeaderCall>(*this, call);
 }
-std::unique_ptr<net::CallHandler> LockService::OpenObserve(net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> RecipesService::OpenObserve(net::ServerCall& call) {
   return std::make_unique<ObserveCall>(executor_, open_, call);
 }
-std::unique_ptr<net::CallHandler> LockService::OpenResign(net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> RecipesService::OpenResign(net::ServerCall& call) {
   return std::make_unique<ResignCall>(*this, call);
 }
 

@@ -1,4 +1,4 @@
-#include "frontend/etcd/recipes/lock_service.h"
+#include "frontend/etcd/recipes/recipes_service.h"
 
 #include <gtest/gtest.h>
 
@@ -331,7 +331,7 @@ TEST_F(LockServiceTest, AnObserverThatReadsSlowlyIsToldTheLastOnly) {
 
 TEST_F(LockServiceTest, TheInnerCallsAreMadeInTheCallersName) {
   std::vector<std::string> seen;
-  LockService service(executor_, [&](std::string_view path, net::ServerCall& call) {
+  RecipesService service(executor_, [&](std::string_view path, net::ServerCall& call) {
     seen.push_back(std::string(path) + " " + call.metadata("token").value_or("none"));
     return frontend_.Open(path, call);
   });

@@ -15,9 +15,9 @@
 
 namespace quorate::frontend::etcd {
 
-class LockService {
+class RecipesService {
  public:
-  LockService(env::Executor& executor, OpenCall open) : executor_(executor), open_(std::move(open)) {}
+  RecipesService(env::Executor& executor, OpenCall open) : executor_(executor), open_(std::move(open)) {}
 
   std::unique_ptr<net::CallHandler> OpenLock(net::ServerCall& call);
   std::unique_ptr<net::CallHandler> OpenUnlock(net::ServerCall& call);
