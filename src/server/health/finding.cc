@@ -65,7 +65,7 @@ std::string ShellWord(const std::string& text, std::string_view otherwise) {
   if (text.empty()) return std::string(otherwise);
   const auto plain = [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("-_./:,").find(c) != std::string_view::npos;
+           std::string_view("-_./:,=@+").find(c) != std::string_view::npos;
   };
   if (std::all_of(text.begin(), text.end(), plain)) return text;
   std::string word = "'";
