@@ -256,14 +256,14 @@ def a_member_must_show_the_certificate_of_its_host():
         third.kill()
         start(second)
         start(third)
-        first.connect().ok(zk.create("/two"))
+        servers.leader()
         wait_for("the refusal", lambda: all('"web" does not name 127.0.0.1, its host' in member.log_text() for member in (first, second)))
         same(third.metric("etcd_server_has_leader"), 0)
         for member in servers.members:
             member.kill()
         for member in servers.members:
             start(member, "--zookeeper", "ssl.quorum.hostnameVerification=false")
-        wait_for("the third to be let in", lambda: third.connect().current(zk.exists("/two")).error == zk.Error.OK)
+        servers.wait_healthy()
 
 
 @ours
