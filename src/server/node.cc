@@ -310,11 +310,14 @@ class Node {
     return linked;
   }
 
-  // What its handshake said.
+  // What its handshake said. A new ensemble serves as soon as a majority is there, so one that has yet to come must
+  // know znodes.
   std::uint32_t LevelOf(ReplicaId member) const {
     const std::map<ReplicaId, env::TcpPeerState> peers = transport_->peers();
     const auto peer = peers.find(member);
-    return peer == peers.end() ? 0 : peer->second.feature_level;
+    const std::uint32_t said = peer == peers.end() ? 0 : peer->second.feature_level;
+    const bool founding = machine().feature_level() == coord::kFeatureLevelMin && !directory_->peers().contains(member);
+    return said == 0 && founding && config_.zookeeper ? coord::kZnodesLevel : said;
   }
 
   Status OpenKeyspace() {

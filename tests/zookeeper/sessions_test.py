@@ -292,6 +292,16 @@ def a_minority_otherwise_answers_only_words():
         assert zk.word(lone.address, "srvr") and zk.word(lone.address, "mntr")
 
 
+def a_new_ensemble_serves_before_its_last_member_has_come():
+    with ensemble(3, start=False) as servers:
+        *first, last = servers.members
+        for member in first:
+            member.start()
+        servers.connect().ok(zk.create("/early", b"data"))
+        last.start()
+        same(last.connect().current(zk.get_data("/early")).value[0], b"data")
+
+
 def plant(client):
     """Something of all that a member has to remember."""
     client.all_ok([zk.create("/a", None, [(zk.ALL, "ip", "127.0.0.0/8")]), numbered("/a/n"), numbered("/a/n"), zk.delete("/a/n0000000001"),
@@ -434,6 +444,7 @@ if __name__ == "__main__":
          a_read_after_sync_is_current_on_a_leader_that_has_been_replaced,
          a_minority_serves_reads_to_those_who_ask_for_that,
          a_minority_otherwise_answers_only_words,
+         a_new_ensemble_serves_before_its_last_member_has_come,
          sessions_outlive_a_restart_of_all_members,
          a_member_that_was_fed_by_a_snapshot_knows_the_sessions,
          containers_and_ttl_nodes_are_reaped_by_whoever_leads,
