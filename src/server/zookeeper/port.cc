@@ -38,7 +38,7 @@ class OpenPort final : public Port {
   Status Start() {
     const std::string& passed_over = settings_.ensemble.passed_over;
     if (!passed_over.empty()) LogInfo("these keys mean nothing here, and are passed over: " + passed_over);
-    RETURN_IF_ERROR(http_.Open());
+    RETURN_IF_ERROR(opening_.Add([this] { return http_.Open(); }));
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
     if (const auto& secure = settings_.access.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));
     return Status::Ok();
