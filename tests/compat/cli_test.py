@@ -421,6 +421,7 @@ def shells_complete(target):
     assert set(complete("quorate", "lease", "")) >= {"grant", "revoke", "timetolive", "keep-alive", "list"}
     assert set(complete("quorate", "--endpoints", "x", "lease", "timetolive", "--ke")) == {"--key", "--keys"}
     assert "--sort-by" in complete("quorate", "kv", "get", "key", "--s")
+    assert complete("quorate", "import", "z") == ["zookeeper"] and complete("quorate", "znode", "set", "--f") == ["--fence"]
     fish = subprocess.run([QUORATE, "completion", "fish"], capture_output=True, text=True).stdout
     assert "-l sort-by -r" in fish and "-a lease" in fish
     assert "bashcompinit" in subprocess.run([QUORATE, "completion", "zsh"], capture_output=True, text=True).stdout

@@ -11,3 +11,6 @@ quorate_protocol_command(zookeeper.auth raft /usr/bin/python3 ${CMAKE_CURRENT_SO
 foreach(suite sessions bad_input clients zoo_cfg auth)
   quorate_labelled_test(zookeeper.${suite}_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py --slow)
 endforeach()
+quorate_process_test(zookeeper.znode znode_test.py)
+quorate_protocol_command(zookeeper.import raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py)
+quorate_labelled_test(zookeeper.import_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py --slow)

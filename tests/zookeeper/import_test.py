@@ -1,0 +1,364 @@
+#!/usr/bin/python3
+"""`quorate import zookeeper`: a real ensemble is moved under running clients; directories that are fuzzy, torn, damaged or too few."""
+import concurrent.futures
+import contextlib
+import gzip
+import json
+import logging
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+import time
+
+from kazoo.client import KazooClient, KazooState
+from kazoo.exceptions import ConnectionLoss
+
+import wire as zk
+from old_files import CONTAINER_OWNER, created, deleted, directory, log, node, snapshot, written, zxid
+from servers import PATIENCE_SECONDS, Quorate, ZooKeeper, cluster, raises, run, same, wait_for
+
+SETTINGS = {"maxSessionTimeout": 600_000, "extendedTypesEnabled": True}
+ANNS = [(zk.ALL, "digest", zk.digest("ann:secret"))]
+
+
+@contextlib.contextmanager
+def awaiting(size=1, addresses=()):
+    with Quorate(size, {**SETTINGS, "awaitImport": True, "znode.container.checkIntervalMs": 100}, start=False) as new:
+        for member, address in zip(new.members, addresses):
+            member.address = address
+        for member in new.members:
+            member.start()
+        new.leader()
+        yield new
+
+
+def command(new, directories, *more):
+    return [cluster.QUORATE, "import", "zookeeper", "--to", new.endpoints, "--json", "--timeout", "60s",
+            *(f"--from-dir={one}" for one in directories), *more]
+
+
+def imported(*arguments):
+    return json.loads(subprocess.check_output(command(*arguments), timeout=PATIENCE_SECONDS))
+
+
+def refused(why, *arguments):
+    done = subprocess.run(command(*arguments), capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    assert done.returncode in (1, 2) and why in done.stderr, (why, done)
+
+
+class Importer(subprocess.Popen):
+    def __init__(self, new, *arguments):
+        self.log = new.directory / "import.log"
+        with open(self.log, "w") as errors:
+            super().__init__(command(new, *arguments), stdout=subprocess.PIPE, stderr=errors)
+
+    def __exit__(self, kind, *_):
+        self.kill()
+        self.wait()
+        if kind:
+            print(self.log.read_text())
+
+    def says(self, text):
+        wait_for(f"the import to say '{text}'", lambda: self.poll() is not None or text in self.log.read_text())
+        same(self.poll(), None)
+
+    def refuses_to_switch(self, why):
+        self.send_signal(signal.SIGINT)
+        self.says(why)
+
+    def switch(self):
+        self.send_signal(signal.SIGINT)
+        same(self.wait(PATIENCE_SECONDS), 0)
+        return json.load(self.stdout)
+
+
+def tree(client, *paths):
+    """{path: (data, Stat, ACL)} of these and all below."""
+    found = {}
+    client.ok(zk.sync())
+    while paths:
+        data, acls, names = (client.all_ok(map(read, paths)) for read in (zk.get_data, zk.get_acl, zk.get_children))
+        found |= {path: (*one, acl) for path, one, (acl, _) in zip(paths, data, acls)}
+        paths = [f"{path}/{name}" for path, children in zip(paths, names) for name in children]
+    return found
+
+
+def as_ann(servers):
+    client = servers.connect()
+    client.ok(zk.add_auth("digest", b"ann:secret"))
+    return client
+
+
+def churn(old, seed):
+    """Every kind of transaction, many of them failing, on few paths. The session of an odd seed stays."""
+    dice = random.Random(seed)
+
+    def path():
+        return "/still/churn/" + "/".join(dice.choices("abc", k=dice.randint(1, 3)))
+
+    def write():
+        data = dice.choice([None, b"", dice.randbytes(9)])
+        flags = dice.choices([zk.PERSISTENT, zk.EPHEMERAL, zk.SEQUENCE], [20, 4, 1])[0]
+        return dice.choice([dice.choice([zk.create, zk.create2])(path(), data, zk.OPEN, flags), zk.delete(path()), zk.set_data(path(), data)])
+    client = as_ann(old)
+    client.pipeline(dice.choice([write(), write(), zk.multi([write(), zk.check("/"), write()]),
+                                 zk.set_acl(path(), [*zk.OPEN, (zk.READ, "ip", f"127.0.0.{dice.randrange(200)}")])]) for _ in range(400))
+    client.drop() if seed % 2 else client.close()
+
+
+def furnish(client):
+    quota = "/zookeeper/quota/still"
+    client.all_ok([*map(zk.create, ("/live", "/live/flag", "/still", "/still/churn", "/still/queue", "/still/größe", quota)),
+                   zk.create(quota + "/zookeeper_limits", b"count=9999,bytes=-1"), zk.create(quota + "/zookeeper_stats", b"count=0,bytes=0"),
+                   zk.create("/still/anns", b"hers", ANNS), zk.create("/still/anns/below"), zk.create("/still/large", bytes(900_000)),
+                   *[zk.create("/still/queue/n", b"x", zk.OPEN, zk.SEQUENCE)] * 300, zk.delete("/still/queue/n0000000299")])
+
+
+def add_mortals(client, name):
+    """A container and a TTL node, each kept alive by a child."""
+    paths = [f"/still/{name}-container", f"/still/{name}-ttl"]
+    client.ok(zk.multi([zk.create_container(paths[0]), zk.create_ttl(paths[1], b"", zk.OPEN, zk.TTL, 1),
+                        *(zk.create(one + "/child") for one in paths)]))
+    return paths
+
+
+class Applications(contextlib.ExitStack):
+    """Two clients that know nothing of the move. Both write; one holds a lock, the other waits for it and watches."""
+
+    def start(self, hosts):
+        self.states, self.acknowledged, self.events, self.over = [], [{}, {}], [], threading.Event()
+        self.clients = [KazooClient(hosts, timeout=600, connection_retry={"max_tries": -1, "max_delay": 0.2}) for _ in range(2)]
+        threads = self.enter_context(concurrent.futures.ThreadPoolExecutor(3))
+        for client in self.clients:
+            client.start(PATIENCE_SECONDS)
+            self.callback(client.stop)
+            client.add_listener(self.states.append)
+        self.callback(self.over.set)
+        self.sessions = [client.client_id for client in self.clients]
+        self.held, wanted = (client.Lock("/live/lock", name) for client, name in zip(self.clients, ("holder", "waiter")))
+        self.held.acquire()
+        self.waiter = threads.submit(wanted.acquire)
+        wait_for("the waiter to queue", lambda: len(self.held.contenders()) == 2)
+        self.clients[1].DataWatch("/live/flag", lambda data, _: self.events.append(data))
+        self.writers = [threads.submit(self.write, *one) for one in zip(self.clients, self.acknowledged)]
+
+    def write(self, client, acknowledged):
+        while not self.over.wait(0.01):
+            with contextlib.suppress(ConnectionLoss):
+                path, stat = client.create("/live/w", sequence=True, include_data=True)
+                assert path not in acknowledged
+                acknowledged[path] = stat
+
+    def go_on(self):
+        for writes in self.acknowledged:
+            before = len(writes)
+            wait_for("a writer to go on", lambda: len(writes) > before + 5)
+
+    def have_lost_nothing(self, client):
+        self.go_on()
+        self.over.set()
+        for writer, writes in zip(self.writers, self.acknowledged):
+            writer.result(PATIENCE_SECONDS)
+            client.ok(zk.sync())
+            same(client.all_ok(map(zk.exists, writes)), list(writes.values()))
+            zxids = [stat.czxid for stat in writes.values()]
+            same(zxids, sorted(zxids))
+        same(([one.client_id for one in self.clients], KazooState.LOST in self.states), (self.sessions, False))
+        same((self.held.contenders(), self.waiter.done()), (["holder", "waiter"], False))
+        self.held.release()
+        same(self.waiter.result(PATIENCE_SECONDS), True)
+        client.ok(zk.set_data("/live/flag", b"moved"))
+        wait_for("the watcher to hear", lambda: self.events == [b"", b"moved"])
+
+
+def early_copy(server, to):
+    with server.frozen():  # else it could also be damaged
+        return shutil.copytree(server.data_dir, to)
+
+
+def move(size, compression):
+    settings = {**SETTINGS, "snapCount": 300, "snapshot.compression.method": compression}
+    with ZooKeeper(size, settings) as old, awaiting(3, [one.address for one in old.members]) as new, Applications() as applications:
+        ann = as_ann(old)
+        furnish(ann)
+        mortals = add_mortals(ann, "early")
+        applications.start(old.hosts)
+        churn(old, 0)
+        copies = [early_copy(one, new.directory / f"old-{one.name}") for one in old.members[:size // 2 + 1]]
+        with Importer(new, copies, old.hosts, "--from-user", "ann:secret") as broken_off:
+            broken_off.says("Copied and checked")
+            assert "may not read" not in broken_off.log.read_text()
+        churn(old, 1)
+        with Importer(new, copies, old.members[0].address) as importer:
+            importer.says("Copied and checked")
+            importer.says("come at the switch: 1")
+            importer.refuses_to_switch(f"{old.members[0].address} still answers")
+            leader = new.leader()
+            leader.kill()
+            churn(old, 2)
+            witness = new.leader()
+            leader.start()
+            ann.ok(zk.create("/still/news", b"was followed"))
+            wait_for("the import to follow", lambda: subprocess.call(["grep", "-rqsF", "was followed", witness.data_dir]) == 0)
+            importer.send_signal(signal.SIGSTOP)  # the rest is in the files alone
+            churn(old, 3)
+            mortals += add_mortals(ann, "late")
+            expected = tree(ann, "/still", "/zookeeper/quota")
+            old.connect().ok(zk.create("/unseen"))
+            applications.go_on()
+            old.members[0].kill()
+            importer.send_signal(signal.SIGCONT)
+            if size > 1:  # the others go on, and are known by /zookeeper/config
+                applications.go_on()
+                importer.refuses_to_switch(f"{old.members[1].admin} still answers")
+            for member in old.running():
+                member.kill()
+            importer.refuses_to_switch("copy them again")
+            for member, copy in zip(old.members, copies):
+                shutil.copytree(member.data_dir, copy, dirs_exist_ok=True)
+            report = importer.switch()
+        same(report["directory"], str(copies[-1]))
+        assert report["changes_at_switch"] < report["znodes"] - 200 and list(copies[-1].glob(f"*/snapshot.*.{compression}")), report
+        back = new.connect(ann.session, zxid=ann.zxid)
+        back.all_ok([zk.add_auth("digest", b"ann:secret"), zk.set_watches(ann.zxid, ["/still/large"], ["/unseen"], ["/still/queue"])])
+        same(back.events_so_far(), [zk.Event(zk.Change.CREATED, "/unseen")])
+        found = tree(back, "/still", "/zookeeper/quota")
+        for path in {*expected, *found}:
+            same((path, found.get(path)), (path, expected.get(path)))
+        path, stat = back.ok(zk.create2("/still/queue/n", b"", zk.OPEN, zk.SEQUENCE))
+        same((path, stat.czxid >> 32), ("/still/queue/n0000000300", (report["last_zxid"] >> 32) + 1))
+        back.all_ok(zk.delete(one + "/child") for one in mortals)
+        wait_for("containers and TTL nodes to end", lambda: all(reply.error for reply in back.pipeline(map(zk.exists, mortals))))
+        applications.have_lost_nothing(back)
+
+
+def one_server_moves_under_its_clients():
+    move(1, "snappy")
+
+
+def three_servers_move_under_their_clients():
+    move(3, "gz")
+
+
+def a_fuzzy_snapshot_and_a_torn_log_give_the_true_state():
+    history = log(1, created("/a", 1), created("/a/x", 1), created("/b", 2),
+                  # While the snapshot is written:
+                  created("/b/y", 1), deleted("/b/y"), deleted("/b"), written("/a", b"old", 1), created("/a/y", 2), deleted("/a/y"),
+                  deleted("/a/x"), deleted("/a"), created("/a", 3, b"new", ANNS), created("/a/z", 1), created("/torn", 4))
+    fuzzy = snapshot(node("/a", b"new", at=12, created=1, acl=7), node("/a/z", at=13))
+    with awaiting() as new:
+        data = directory(new.directory / "data", {"snapshot.3.gz": gzip.compress(fuzzy), "snapshot.d": fuzzy[:-30]})
+        logs = directory(new.directory / "logs", {"log.1": history[:-9] + bytes(4096), "log.e": b""})
+        refused("DATADIR:DATALOGDIR", new, [data])
+        same(imported(new, [f"{data}:{logs}"])["last_zxid"], 13)
+        client = as_ann(new)
+        same(tree(client, "/a"), {"/a": (b"new", (12, 12, 1000, 1000, 0, 1, 0, 0, 3, 1, 13), ANNS),
+                                  "/a/z": (b"", (13, 13, 1000, 1000, 0, 0, 0, 0, 0, 0, 13), zk.OPEN)})
+        same(sorted(client.ok(zk.get_children("/"))), ["a", "zookeeper"])
+        refused("needs an empty tree", new, [f"{data}:{logs}"])
+
+
+def the_log_that_would_win_the_election_is_taken():
+    with awaiting() as new:
+        def server(myid, epoch, *more, accepted=None):
+            files = {"snapshot.0": snapshot(), "log.100000001": log(zxid(1, 1), created("/a", 1), *more)}
+            return directory(new.directory / f"old{myid}", files, myid, epoch, accepted)
+        deposed = server(1, 1, created("/b", 2), created("/never-committed", 3), accepted=4)
+        behind, ahead = server(2, 1), server(3, 2, created("/b", 2))
+        refused("--voters 1,2,3", new, [deposed, ahead])
+        refused("no server's number", new, [deposed, ahead], "--voters=1,b")
+        refused("3 are needed", new, [deposed, ahead], "--voters=1,2,3,4")
+        refused("as another directory is", new, [ahead, ahead], "--voters=1,2,3")
+        refused("does not vote", new, [deposed, ahead], "--voters=2,3,4")
+        report = imported(new, [deposed, ahead, behind], "--voters=1,2,3")
+        same((report["directory"], report["next_zxid"]), (str(ahead), zxid(5, 0)))
+        same(sorted(new.connect(zxid=zxid(2, 0)).ok(zk.get_children("/"))), ["a", "b", "zookeeper"])
+
+
+def damage_is_refused_by_name():
+    good = log(1, created("/a", 1), created("/b", 2))
+    cases = [("log.1 is damaged at byte 16", {"log.1": good.replace(b"/a", b"/c")}),
+             ("log.1 is damaged at byte 16", {"log.1": good[:24] + b"\x7f" + good[25:]}),  # its length: as if it were torn
+             ("log.1 is no log", {"log.1": b"text" * 9}),
+             ("no log has what followed 0x2", {"log.4": log(4, deleted("/a"))}),
+             ("0x3 of type 77 cannot be read", {"log.3": log(3, zk.pack("i", 77))}),
+             ("snapshot.9 is no snapshot", {"snapshot.9": b""}),
+             ("snapshot.0 is unfinished or damaged", {"snapshot.0": snapshot().replace(b"quota", b"quote")}),
+             ("the ACL of /c", {"snapshot.0": snapshot(node("/c", acl=7))}),
+             ("the path /\\x1b", {"snapshot.0": snapshot(node("/\x1b"))}),
+             ("no parent for znode /c/d", {"snapshot.0": snapshot(node("/c/d"))}),
+             ("/c needs --max-request-bytes", {"snapshot.0": snapshot(node("/c", bytes(1_700_000)))})]
+    with awaiting() as new:
+        for number, (why, files) in enumerate(cases):
+            refused(why, new, [directory(new.directory / str(number), {"snapshot.0": snapshot(), "log.1": good, **files})])
+        refused("No such file", new, [new.directory / "nowhere"])
+        empty = directory(new.directory / "empty", {"snapshot.0": snapshot(), "log.1": log(1)})
+        with open(empty / "version-2/log.1", "ab"):
+            refused("still being written", new, [empty])
+        same(imported(new, [empty])["znodes"], 4)
+
+
+def the_port_opens_after_the_import_once_it_is_free():
+    nodes = node("/kept", owner=-7 << 56), node("/expires", owner=8), node("/orphan", owner=9), node("/unused", owner=CONTAINER_OWNER)
+    with awaiting() as new:
+        member, = new.members
+        old = directory(new.directory / "old", {"snapshot.0": snapshot(*nodes, sessions=[(-7 << 56, 600_000), (8, 200)]), "log.1": log(1)})
+        new.etcdctl("put", "key", "stays")
+        member.kill()
+        member.start()
+        new.leader()
+        with raises(ConnectionRefusedError):
+            zk.Socket(member.address)
+        refused("add --stopped", new, [old], member.address)
+        with socket.create_server(("127.0.0.1", int(member.address.split(":")[1]))):
+            refused("still answers", new, [old], member.address, "--stopped")
+            imported(new, [old])
+            wait_for("a complaint", lambda: "trying until it is free" in member.log_text())
+        new.wait_healthy()
+        member.kill()
+        client = member.start().connect()
+        wait_for("a session to expire", lambda: sorted(client.ok(zk.get_children("/"))) == ["kept", "unused", "zookeeper"])
+        same(new.etcdctl("get", "key").stdout, "key\nstays\n")
+
+
+def with_users_only_root_imports():
+    with awaiting() as new:
+        old = directory(new.directory / "old", {"snapshot.0": snapshot(), "log.1": log(1)})
+        for words in ("user add root:r", "user add ann:a", "auth enable"):
+            new.etcdctl("--command-timeout=60s", *words.split())
+        refused("permission denied", new, [old], "--user=ann:a")
+        same(imported(new, [old], "--user=root:r")["znodes"], 4)
+
+
+def a_copy_that_another_import_has_changed_is_not_served():
+    with Quorate() as old, awaiting() as new:
+        strays = node("/fills-a-step", bytes(300_000)), node("/next"), node("/no/parent")
+        whole, broken = (directory(new.directory / name, {"snapshot.99": snapshot(*nodes), "log.1": log(1)})
+                         for name, nodes in (("whole", ()), ("broken", strays)))
+        with Importer(new, [whole], old.hosts) as importer:
+            importer.says("Copied and checked")
+            old.members[0].kill()
+            refused("no parent", new, [broken])
+            importer.send_signal(signal.SIGINT)
+            same(importer.wait(PATIENCE_SECONDS), 1)
+            assert "differs from what was sent" in importer.log.read_text()
+
+
+def many_znodes_come_from_files():
+    with awaiting(3) as new:
+        nodes = (node(f"/n{number}", bytes(100)) for number in range(200_000))
+        old = directory(new.directory / "old", {"snapshot.0": snapshot(*nodes), "log.1": log(1)})
+        begun = time.monotonic()
+        imported(new, [old])
+        print(f"200,000 znodes in {time.monotonic() - begun:.1f} s")
+        same(new.connect().ok(zk.get_all_children_number("/")), 200_003)
+
+
+if __name__ == "__main__":
+    logging.disable()
+    run([a_fuzzy_snapshot_and_a_torn_log_give_the_true_state, the_log_that_would_win_the_election_is_taken, damage_is_refused_by_name,
+         the_port_opens_after_the_import_once_it_is_free, with_users_only_root_imports, a_copy_that_another_import_has_changed_is_not_served,
+         one_server_moves_under_its_clients], slow=[three_servers_move_under_their_clients, many_znodes_come_from_files])
