@@ -114,7 +114,7 @@ def files_as_people_save_them():
         for more, why in [("tickTime=2s", "zoo.cfg:6: tickTime"), ("server.4=a:1", "zoo.cfg:6: server.4"), ("server.x=a:1:2", "server.x"),
                           ("server.4=a:1:2:judge", "server.4"), ("server.1=a:1:2;2182", "clientPort"), ("myid=9", "no server.9"),
                           ("group.1=1:2:3\nweight.2=5", "weight.2"), ("group.1=1:2\ngroup.2=3", "majority"), ("group.1=1:2", "no group"),
-                          ("server.4=a:1:2:observer\nserver.5=b:1:2:observer", "one observer"), ("peerPortOffset=65000", "65535"),
+                          ("".join(f"server.{n}=h{n}:1:2:observer\n" for n in range(4, 37)), "32 observers"), ("peerPortOffset=65000", "65535"),
                           ("admin.forceHttps=true", "admin.forceHttps"), ("quorum.auth.serverRequireSasl=true", "serverRequireSasl"),
                           ("dataDir=DIR/none", "none/myid"), ("dataDir=", "no dataDir"), ("clientPort=0", "no port"),
                           ("dynamicConfigFile=DIR", "cannot read DIR")]:
@@ -147,12 +147,13 @@ def the_config_follows_the_members():
     """Three of them share AdminServer's default port."""
     with FromFiles(3, {**SETTINGS, "peerPortOffset": 1000, "admin.enableServer": "true", "admin.serverAddress": "127.0.0.1"}, start=False) as servers:
         first, second, third = servers.members
-        observer, elsewhere = servers.newcomer("observer").start(), f"127.0.0.1:{free_ports(1)[0]}"
+        observer, another = servers.newcomer("observer").start(), servers.newcomer("observer").start()
+        elsewhere = f"127.0.0.1:{free_ports(1)[0]}"
         first.start("--listen-etcd", first.etcd, "--zookeeper", f"admin.serverPort={first.admin.split(':')[1]}")
         second.start()
         third.start("--listen-zookeeper", elsewhere).address = elsewhere
         observer.await_config(servers.members)
-        servers.await_figures(synced_followers=2, synced_observers=1, quorum_size=3)
+        servers.await_figures(synced_followers=2, synced_observers=2, quorum_size=3)
         wait_for("the observer to say so", lambda: "Mode: observer\n" in zk.word(observer.address, "srvr"))
         voters = wait_for("the voters", lambda: json.loads(get(first.admin, "/commands/voting_view")).get("current_config"))
         same((list(voters), voters["2"]["client_address"]), (["1", "2", "3"], second.address))
@@ -162,7 +163,7 @@ def the_config_follows_the_members():
             subprocess.run([cluster.QUORATE, "member", "remove", "n4", "--endpoints", first.etcd], capture_output=True, timeout=PATIENCE_SECONDS)
             return observer.process.poll() is not None
         wait_for("the observer to be removed", removed)
-        second.await_config([first, second, third])
+        second.await_config([first, second, third, another])
 
 
 def reconfig_changes_the_members():

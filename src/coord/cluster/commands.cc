@@ -17,7 +17,9 @@ Result<RaiseFeatureLevelResponse> Execute(const RaiseFeatureLevel& raise, const 
 }
 
 Result<MembersResponse> Execute(const AddMember& add, const Execution& run) {
-  return run.state.members.Execute(add);
+  // The server's own learners are ZooKeeper's observers, for whom etcd's limit does not hold.
+  const bool observer = run.envelope.auth_revision == kServerAuthRevision && run.state.level.now() >= kZnodesLevel;
+  return run.state.members.Execute(add, observer);
 }
 Result<MembersResponse> Execute(const RemoveMember& remove, const Execution& run) {
   return run.state.members.Execute(remove);

@@ -159,10 +159,10 @@ Status Members::CheckNew(ReplicaId id, const std::vector<std::string>& peer_urls
   return CheckUrls(peer_urls, leaving);
 }
 
-Result<MembersResponse> Members::Execute(const AddMember& add) {
+Result<MembersResponse> Members::Execute(const AddMember& add, bool observer) {
   if (!add.learner && !EnoughStarted(All(), 1, 0, ReplicaId())) return errors::NotEnoughStarted();
   RETURN_IF_ERROR(CheckNew(add.id, add.peer_urls, ReplicaId()));
-  if (add.learner) {
+  if (add.learner && !observer) {
     const auto learners =
         std::count_if(rows_.begin(), rows_.end(), [](const auto& r) { return r.second.info.learner; });
     if (static_cast<std::size_t>(learners) >= kLearnersMax) return errors::TooManyLearners();

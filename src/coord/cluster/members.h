@@ -30,7 +30,7 @@ class Members {
   void Enter(const std::vector<InitialMember>& members);
 
   // etcd's checks, in etcd's order, with etcd's errors. `level` 1 has none of these.
-  Result<MembersResponse> Execute(const AddMember& add);
+  Result<MembersResponse> Execute(const AddMember& add, bool observer);
   Result<MembersResponse> Execute(const RemoveMember& remove);
   Result<MembersResponse> Execute(const UpdateMember& update);
   Result<MembersResponse> Execute(const PromoteMember& promote);

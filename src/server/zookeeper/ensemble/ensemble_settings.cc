@@ -66,7 +66,7 @@ EnsembleSettings ReadEnsemble(Properties& given) {
     const std::string key = "server." + std::to_string(id);
     if (settings.PeerOf(line).port == 0) given.Refuse(key, "with peerPortOffset its port is above 65535");
     if (!line.observer) continue;
-    if (++observers > kObserversMax) given.Refuse(key, "a cluster has at most one observer, or server of weight 0");
+    if (++observers > kObserversMax) given.Refuse(key, "a cluster has at most 32 observers, or servers of weight 0");
     if (observers == settings.servers.size()) given.Refuse(key, "an observer needs servers that vote");
   }
   return settings;

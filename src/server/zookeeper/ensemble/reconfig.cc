@@ -50,7 +50,7 @@ std::optional<ServerLines> Changed(ServerLines lines, const Reconfig::Asked& ask
 
 // Why ZooKeeper could do it and this cluster cannot; empty: it can.
 std::string_view Obstacle(const ServerLines& from, const ServerLines& to) {
-  if (to.size() - CountVoters(to) > kObserversMax) return "a cluster has at most one observer";
+  if (to.size() - CountVoters(to) > kObserversMax) return "a cluster has at most 32 observers";
   for (const auto& [id, line] : to) {
     for (const auto& [old_id, old] : from) {
       if ((id == old_id) != (line.quorum == old.quorum) || (id == old_id && line.observer && !old.observer)) {

@@ -152,7 +152,7 @@ std::optional<coord::AddMember> Roster::MissingObserver(const Servers& now) cons
     const env::HostPort peer = settings_.PeerOf(line);
     const ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, around_.config.token);
     const auto in_the_way = [&](const coord::MemberInfo& other) {
-      return other.learner || other.id == member || PeerAddressOf(other) == peer;
+      return other.id == member || PeerAddressOf(other) == peer;
     };
     if (std::find(removed.begin(), removed.end(), member) != removed.end()) continue;
     if (std::any_of(members.begin(), members.end(), in_the_way)) continue;

@@ -17,7 +17,7 @@ namespace quorate::server::zookeeper {
 using ServerId = std::uint64_t;
 
 inline constexpr char kAnyHost[] = "0.0.0.0";
-inline constexpr std::size_t kObserversMax = 1;  // the member table takes no more learners
+inline constexpr std::size_t kObserversMax = 32;  // the leader feeds each, and all members are linked
 
 struct ServerLine {
   env::HostPort quorum;
