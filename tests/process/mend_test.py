@@ -23,6 +23,13 @@ def has_the_key(member, *flags):
     return must("get", "k", *flags, at=[member]) == "k\nv\n"
 
 
+def settled(members, *flags):
+    """A newcomer votes from the first half of a change on. Writes behind that see the second half through."""
+    well(members, *flags)
+    for _ in range(2):
+        must("put", "k", "v", *flags, at=members)
+
+
 def lose_disk(member):
     member.kill()
     shutil.rmtree(member.data_dir)
@@ -39,6 +46,7 @@ def names_are_looked_up_anew():
                 member.start("--listen-peer", f"{address}:{member.peer.partition(':')[2]}")
         for member in cluster.members:
             member.peer = member.peer.replace("127.0.0.1", f"{member.name}.test")
+        for member in cluster.members:
             start(member, "127.0.0.1", told="127.0.0.1")
         ids = with_a_key(cluster)
         for member in cluster.members:
@@ -78,11 +86,11 @@ def an_empty_machine_finds_its_place_by_its_old_command():
         root = ask_for_users(cluster.members)
         lose_disk(n1)
         n1.start()
-        well(cluster.members, *root)
+        settled(cluster.members, *root)
         lose_disk(n2)  # from here on nothing works without the new n1's vote
         must("member", "replace", "n2", *root, at=[n1])
         n2.start()
-        well(cluster.members, *root)
+        settled(cluster.members, *root)
         now = listed(cluster.members, "id", *root)
         assert {name: now[name] == ids[name] for name in now} == {"n1": False, "n2": False, "n3": True}, now
         n3.kill()
@@ -169,7 +177,7 @@ def a_survivor_goes_on_and_the_others_do_not_come_back_as_they_were():
             wait_for_words(member.start(), f"quorate member add {member.name} --peer {member.peer}")
             assert not (member.data_dir / "cluster").exists()
             must("member", "add", member.name, "--peer", member.peer, at=[n1])
-            well([n1])
+            settled([n1])
         assert (n2.data_dir / "set-back-1/wal").is_dir()
         n1.kill()
         assert has_the_key(n2) and must("get", "missed", at=[n2]) == ""
