@@ -79,7 +79,7 @@ Status Steward::Tend(const Standing& standing) {
   recorded_ = true;
   const Result<Scale> scale = pod_.api.ReadScale();
   if (!scale.ok()) return scale.status();
-  return standing.leads ? Resize(standing, now, scale->replicas) : CheckMajority(standing, scale->replicas);
+  return standing.leads ? Resize(standing, now, scale->replicas) : CheckMajority(standing, now, scale->replicas);
 }
 
 Status Steward::Resize(const Standing& standing, const Record& record, int replicas) {
@@ -99,15 +99,17 @@ Status Steward::Resize(const Standing& standing, const Record& record, int repli
   return refused;
 }
 
-Status Steward::CheckMajority(const Standing& standing, int replicas) const {
+Status Steward::CheckMajority(const Standing& standing, const Record& record, int replicas) const {
+  // In the middle of a removal only the record still has all whose votes count.
+  const auto& members = standing.Settled() || record.members.empty() ? standing.members : record.members;
   std::size_t beyond = 0;
   int needed = 0;
-  for (const auto& [id, peer] : standing.members) {
+  for (const auto& [id, peer] : members) {
     const int ordinal = pod_.names.OrdinalAt(peer).value_or(0);
     if (ordinal >= replicas && !standing.reached.contains(id)) ++beyond;
     needed = std::max(needed, ordinal + 1);
   }
-  if (standing.has_leader || replicas <= 0 || 2 * beyond < standing.members.size()) return Status::Ok();
+  if (standing.has_leader || replicas <= 0 || 2 * beyond < members.size()) return Status::Ok();
   return Status::Unavailable(
       "no majority: pods were scaled away before their members could leave. Bring them back with kubectl scale "
       "statefulset " +

@@ -27,7 +27,7 @@ class Steward {
   bool MayStop();
   Status Tend(const Standing& standing);
   Status Resize(const Standing& standing, const Record& record, int replicas);
-  Status CheckMajority(const Standing& standing, int replicas) const;
+  Status CheckMajority(const Standing& standing, const Record& record, int replicas) const;
 
   const Pod& pod_;
   const Owner owner_;
