@@ -61,7 +61,7 @@ void PeerTable::Follow() {
   if (!followed.ok()) LogError("cannot follow the member table: " + followed.message());
   // A member that is leaving keeps its own last word of who it was.
   if (std::none_of(table.begin(), table.end(), [this](const auto& member) { return member.id == self_; })) return;
-  const Status written = sinks_.file(table);
+  const Status written = sinks_.file(dialled);  // a leaver's vote may be needed after a restart, too
   if (!written.ok()) LogError("cannot write the members into the data directory: " + written.message());
 }
 
