@@ -396,6 +396,7 @@ def a_member_of_another_name_is_refused():
         tls.server, tls.server_key = tls.client, tls.client_key
         third.start(*tls.peers())
         wait_for("the reason", lambda: "the name that this end allows" in first.log_text() + second.log_text())
+        wait_for("its ports", lambda: "is serving" in third.log_text())  # its first call comes before them
         assert third.metric("quorate_peer_links") == 0
 
 
