@@ -266,6 +266,13 @@ def a_member_must_show_the_certificate_of_its_host():
         servers.wait_healthy()
 
 
+def a_jaas_file_without_the_servers_section_turns_no_sasl_on():
+    with ensemble(start=False) as servers:
+        servers.settings[JAAS] = written(servers, "jaas.conf", "")
+        servers.members[0].start()
+        same(servers.connect().ok(zk.sasl(b"")), None)
+
+
 @ours
 def what_cannot_be_served_is_refused_by_name():
     with unstarted() as servers:
@@ -328,7 +335,8 @@ def kerberos_names_clients():
 
 if __name__ == "__main__":
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-    run([sasl_users_own_their_nodes, a_proof_counts_once_and_for_its_own_user, authentication_can_be_required,
+    run([a_jaas_file_without_the_servers_section_turns_no_sasl_on,
+         sasl_users_own_their_nodes, a_proof_counts_once_and_for_its_own_user, authentication_can_be_required,
          certificates_name_clients_as_java_does, java_speaks_sasl_over_tls, one_port_takes_both_and_certificates_may_be_optional,
          stores_of_each_kind_are_read_and_renewed, a_member_must_show_the_certificate_of_its_host, what_cannot_be_served_is_refused_by_name],
         slow=[members_trust_each_other_as_zookeepers_manual_has_it, kerberos_names_clients])

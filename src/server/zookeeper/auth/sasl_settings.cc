@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "base/log.h"
 #include "server/zookeeper/auth/access.h"
 #include "server/zookeeper/auth/jaas.h"
 
@@ -37,7 +38,7 @@ std::string JaasPathOf(std::string_view text) {
 }
 
 // As in ZooKeeper there is one mechanism, and users count under any class: people write Kafka's there.
-Result<SaslMechanism> OpenMechanism(SaslSettings settings) {
+Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool wanted) {
   const Result<std::string> text = ReadWrittenFile(settings.file);
   if (!text.ok()) return text.status();
   Result<std::vector<LoginModule>> modules = ParseJaas(*text, settings.file, settings.section);
@@ -45,6 +46,10 @@ Result<SaslMechanism> OpenMechanism(SaslSettings settings) {
   const auto lacks = [&](const std::string& what) {
     return Status::InvalidArgument(settings.file + " has no " + what);
   };
+  if (modules->empty() && !wanted) {  // as ZooKeeper: one file is given to all programs of a machine
+    LogWarn(lacks("section " + settings.section).message() + ": ZooKeeper's port offers no SASL");
+    return SaslMechanism();
+  }
   if (modules->empty()) return lacks("section " + settings.section + " (sasl.serverconfig) with a login module");
   PasswordsByUser passwords;
   for (LoginModule& module : *modules) {
@@ -83,12 +88,13 @@ SaslMechanism ReadSasl(Properties& given, bool required) {
     if (required) given.Refuse(kJaasKey, "SASL is required of clients, so name the JAAS file");
     return {};
   }
-  const Result<SaslMechanism> mechanism = OpenMechanism(std::move(settings));
+  const Result<SaslMechanism> mechanism =
+      OpenMechanism(std::move(settings), required || given.Take("sasl.serverconfig"));
   if (!mechanism.ok()) {
     given.Refuse(kJaasKey, mechanism.status().message());
     return {};
   }
-  if (!forgiving) return *mechanism;
+  if (!forgiving || !*mechanism) return *mechanism;
   return [strict = *mechanism] { return std::make_unique<ForgivingExchange>(strict()); };
 }
 
