@@ -285,7 +285,7 @@ std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   const Tokens& tokens = state_->auth.tokens();
   if (!state_->cluster_time.leads()) return {};
   const std::uint64_t now_ns = state_->cluster_time.Project(monotonic_ns);
-  std::vector<Command> due = znode_chores_.Reprieve(state_->znodes);
+  std::vector<Command> due = znode_chores_.Reprieve(state_->znodes, state_->sessions, now_ns);
   if (due.empty()) due = expiry_.Due(state_->sessions, now_ns, monotonic_ns);
   znode_chores_.AddDue(state_->znodes, now_ns, monotonic_ns, &due);
   const bool time_matters = !state_->sessions.empty() || !tokens.empty() || state_->znodes.has_ttl_nodes();

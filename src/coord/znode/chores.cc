@@ -19,18 +19,24 @@ bool IsOver(const ZnodeTree& tree, std::string_view path, std::uint64_t now_ns) 
 }
 
 void ZnodeChores::Reset(std::uint64_t monotonic_ns) {
+  leads_since_ns_.reset();
   reprieved_ = false;
   next_round_ns_ = monotonic_ns + reap_every_ns_;
 }
 
-std::vector<Command> ZnodeChores::Reprieve(const ZnodeTree& tree) {
+std::vector<Command> ZnodeChores::Reprieve(const ZnodeTree& tree, const Sessions& sessions, std::uint64_t now_ns) {
   std::vector<Command> renewals;
-  if (std::exchange(reprieved_, true)) return renewals;
+  if (reprieved_) return renewals;
+  leads_since_ns_ = leads_since_ns_.value_or(now_ns);
   std::size_t count = 0;
   for (const auto& [id, password] : tree.sessions()) {
+    if (!sessions.LastSequence(id)) continue;
+    const SessionRecord& session = sessions.record(static_cast<std::int64_t>(id.value));
+    if (session.deadline_ns >= *leads_since_ns_ + session.ttl_ms * kNsPerMs) continue;
     if (count++ % kRenewedAtOnce == 0) renewals.push_back({Envelope{}, RenewSessionsRequest{}});
     std::get<RenewSessionsRequest>(renewals.back().body).ids.push_back(id);
   }
+  reprieved_ = renewals.empty();
   return renewals;
 }
 

@@ -5,11 +5,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "coord/command.h"
+#include "coord/session/sessions.h"
 #include "coord/znode/tree.h"
 
 namespace quorate::coord {
@@ -22,14 +24,15 @@ class ZnodeChores {
   explicit ZnodeChores(std::uint64_t reap_every_ns) : reap_every_ns_(reap_every_ns) {}
 
   void Reset(std::uint64_t monotonic_ns);  // leadership began
-  // Once after that, and before any expiry.
-  std::vector<Command> Reprieve(const ZnodeTree& tree);
+  // Until every session has been renewed since; no expiry is asked for meanwhile.
+  std::vector<Command> Reprieve(const ZnodeTree& tree, const Sessions& sessions, std::uint64_t now_ns);
   void AddDue(const ZnodeTree& tree, std::uint64_t now_ns, std::uint64_t monotonic_ns, std::vector<Command>* due);
 
  private:
   const std::uint64_t reap_every_ns_;
   std::uint64_t next_round_ns_ = 0;
-  std::string next_path_;  // of the round that is under way
+  std::string next_path_;                        // of the round that is under way
+  std::optional<std::uint64_t> leads_since_ns_;  // cluster time
   bool reprieved_ = false;
 };
 

@@ -98,6 +98,7 @@ TEST(ZnodesTest, ANewLeaderGivesEachSessionAWholeTimeOut) {
   znodes.time_ns = 9 * kSecond;
   znodes.Write({Creation("/e", Lifetime::kEphemeral)});
   znodes.Lead();
+  EXPECT_EQ(znodes->Due(10 * kSecond).size(), 1U) << "which is lost";
   znodes.DoChoresAt(11);
   znodes.DoChoresAt(20);
   EXPECT_EQ(znodes.Paths(), "/e ");
