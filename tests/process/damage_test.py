@@ -227,7 +227,7 @@ def bad_flags_are_named():
     cases = {
         ("--protocol", "viewstamped"): "--protocol",
         ("--log-keep", "1000"): "--log-keep",
-        ("--listen-zookeeper", "127.0.0.1:2181"): "--listen-zookeeper",
+        ("--listen-zookeeper", "nowhere"): "--listen-zookeeper",
         ("--listen-etcd", "0.0.0.0:2379"): "--advertise-etcd",
         ("--listen-etcd", "nonsense"): "--listen-etcd",
         ("--initial-cluster", "n1=127.0.0.1:1,n1=127.0.0.1:2"): "--initial-cluster",

@@ -14,3 +14,4 @@ endforeach()
 quorate_process_test(zookeeper.znode znode_test.py)
 quorate_protocol_command(zookeeper.import raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py)
 quorate_labelled_test(zookeeper.import_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py --slow)
+set_tests_properties(zookeeper.sessions PROPERTIES COST 100)  # the longest begin first

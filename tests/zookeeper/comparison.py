@@ -109,6 +109,13 @@ def kind_of(message):
     return f"event {message.change!r}" if isinstance(message, zk.Event) else str(message)[:40]
 
 
+def as_java_returns(path):
+    """ZooKeeper spoils what no znode can be called: bytes that are no UTF-8, and characters that need surrogates."""
+    text = path.encode(errors="surrogateescape").decode(errors="replace")
+    units = (chr(unit) for unit, in struct.iter_unpack("<H", text.encode("utf-16-le")))
+    return "".join(units).encode(errors="surrogatepass").decode(errors="surrogateescape")
+
+
 class Judge:
     """Raises Differs. Of two arguments the first is ZooKeeper's."""
 
@@ -120,6 +127,8 @@ class Judge:
         if isinstance(expected, zk.Event) != isinstance(got, zk.Event):
             raise Differs(f"{kind_of(got)} is too much or early" if isinstance(got, zk.Event) else f"{kind_of(expected)} is missing or late")
         require(kind_of(expected) == kind_of(got), f"{kind_of(got)} in place of {kind_of(expected)}")
+        if isinstance(got, zk.Event) and got != expected:
+            got = got._replace(path=as_java_returns(got.path))
         if not isinstance(got, Answer):
             return require(expected == got, f"the fields of {kind_of(got)}")
         if expected.zxid <= 0:
@@ -136,7 +145,7 @@ class Judge:
         if isinstance(got, zk.Result):
             require(expected[:2] == got[:2], f"{name}: result {got[:2]} in place of {expected[:2]}")
         if not isinstance(got, (list, tuple)):
-            return require(expected == got, f"{name}: a value")
+            return require(expected == got or name == "sync" and expected == as_java_returns(got), f"{name}: a value")
         require(len(expected) == len(got), f"{name}: a count")
         if isinstance(got, list) and (name == "who_am_i" or all(isinstance(one, str) for one in got)):
             expected, got = sorted(expected), sorted(got)

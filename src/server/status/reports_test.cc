@@ -75,8 +75,10 @@ struct ReportsTest : testing::Test {
   }
   std::string Numbers(net::Listener* clients) {
     const Reactors reactors(member.backend, member.executor, clients);
-    return RenderMetrics({kSelf, member.group, *transport, *log, *member.machine, host::kQuota, [] { return 1; }, times,
-                          frontend, recovery, reactors});
+    const host::FeatureLevelRaiser level(host::OptionsOfThree(), member.backend, member.clock,
+                                         [] { return host::FeatureLevelRaiser::Common{}; });
+    return RenderMetrics({kSelf, member.group, level, *transport, *log, *member.machine, host::kQuota, [] { return 1; },
+                          times, frontend, recovery, reactors});
   }
 
   host::TestMember member;
