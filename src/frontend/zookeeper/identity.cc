@@ -106,14 +106,7 @@ std::optional<coord::Acl> Identity::Resolve(const coord::Acl& asked, std::int64_
 
 void Identity::Describe(JuteWriter* out) const {
   out->Count(caller_.ids.size());
-  for (const auto& [scheme, id] : caller_.ids) {
-    out->Buffer(scheme);
-    if (Knows(scheme)) {
-      out->Buffer(scheme == "digest" ? UserOf(id) : id);
-    } else {
-      out->Buffer(std::nullopt);
-    }
-  }
+  for (const auto& [scheme, id] : caller_.ids) out->Buffer(scheme).Buffer(scheme == "digest" ? UserOf(id) : id);
 }
 
 }  // namespace quorate::frontend::zookeeper
