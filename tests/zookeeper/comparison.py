@@ -149,6 +149,8 @@ class Judge:
         require(len(expected) == len(got), f"{name}: a count")
         if isinstance(got, list) and (name == "who_am_i" or all(isinstance(one, str) for one in got)):
             expected, got = sorted(expected), sorted(got)
+        elif isinstance(got, list) and name == "get_acl" and sum(scheme == "digest" for _, scheme, _ in got) > 1:
+            expected, got = sorted(expected), sorted(got)  # `auth` becomes the caller's ids in the order of a hash table
         for pair in zip(expected, got):
             self.value(name, *pair)
 

@@ -6,8 +6,12 @@ over from one sequence to the next. Never made, because ZooKeeper's answer depen
 - addAuth in a pipeline: it overtakes
 - checkWatches beside other sessions: their watches count too, if they are on the same member
 - a pipeline under a quota: writes under way are not counted
+- a pipeline that goes on behind setACL, or behind a container with an ephemeral's flags: while under way, they are judged by what they are not
 - a `check` outside a multi that succeeds: it is not answered
 - createTTL with a negative time and flags that are not a TTL's: the server ends and cannot read its log again
+
+Nor what ends in an exception of Java's there, and so in MARSHALLING, where Quorate answers what was asked: an ACL with a null id and other
+entries, checkWatches of a path without a leading slash, and in a multi a TTL's flags without its time.
 """
 import random
 import typing
@@ -37,6 +41,14 @@ class Step(typing.NamedTuple):
 
     def __str__(self):
         return f"{'ABC'[self.session]}: {'; '.join(map(repr, self.requests)) or 'hangs up'}"
+
+
+def lacks_its_ttl(request):
+    return request.layout == "sbAi" and request.arguments[3] in (zk.TTL, zk.TTL_SEQUENCE)
+
+
+def ends_a_pipeline(request):
+    return request.name == "set_acl" or request.name == "create_container" and request.arguments[3] != zk.CONTAINER
 
 
 class Generator:
@@ -71,7 +83,7 @@ class Generator:
         if not self.chance("acls", 0.5):
             return zk.OPEN
         entries = self.some(self.entry, 1, 3)
-        return entries + self.pick([], [], entries[:1])
+        return [entry for entry in entries if None in entry][:1] or entries + self.pick([], [], entries[:1])
 
     def entry(self):
         rights = self.pick(32, -1) if self.chance("numbers", 0.05) else self.pick(zk.ALL, self.random.randrange(32))
@@ -111,7 +123,7 @@ class Generator:
 
     def request(self):
         if self.chance("multi", 0.2):
-            return self.multi()
+            return zk.multi([one for one in self.multi().arguments[0] if not lacks_its_ttl(one)])
         if self.chance("multi", 0.05):
             return zk.multi_read(self.some(lambda: self.read(zk.get_data, zk.get_children), 0, 3))
         if self.chance("acls", 0.15):
@@ -120,7 +132,8 @@ class Generator:
             return zk.add_watch(self.path_or_root(), self.pick(-1, 2) if self.chance("numbers", 0.1) else self.pick(0, 1))
         if self.chance("removal", 0.12):
             kind = self.pick(0, 6) if self.chance("numbers", 0.1) else self.pick(1, 2, 3)
-            return (zk.check_watches if self.chance("alone", 0.6) else zk.remove_watches)(self.path_or_root(), kind)
+            checks, path = self.chance("alone", 0.6), self.path_or_root()
+            return (zk.check_watches if checks and path.startswith("/") else zk.remove_watches)(path, kind)
         if self.chance("others", 0.15):
             return self.pick(zk.get_ephemerals(self.pick(self.path_or_root(), self.path(), "", " /t/a ", None)), zk.who_am_i(), zk.ping(),
                              zk.get_all_children_number(self.path_or_root()), zk.sync(self.path()), zk.check(self.path(), 9999),
@@ -161,7 +174,8 @@ class Generator:
             elif self.chance("quotas", 0.2):
                 yield from (Step(session, [request]) for request in self.quota())
             else:
-                yield Step(session, self.some(self.request, 1, 8 if self.chance("pipelines", 0.4) and "quotas" not in self.families else 1))
+                requests = self.some(self.request, 1, 8 if self.chance("pipelines", 0.4) and "quotas" not in self.families else 1)
+                yield Step(session, requests[:next((at + 1 for at, one in enumerate(requests) if ends_a_pipeline(one)), None)])
         yield Step(0, [zk.add_auth("digest", SUPER.encode())])
         yield Step(0, [read(path) for path in sorted(set(PATHS)) for read in (zk.get_data, zk.get_children, zk.get_acl)])
 
