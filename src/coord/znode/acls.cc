@@ -52,8 +52,9 @@ bool Allows(const Acl& acl, const ZnodeCaller& caller, std::uint32_t permissions
 bool Acls::Load(std::string_view number, std::string_view row) {
   Reader key(number);
   std::optional<Acl> acl = DecodeFieldsRow<Acl>(row);
-  if (acl) Add(key.GetOrdered64(), std::string(row), *std::move(acl));
-  return acl && key.Done();
+  if (!acl) return false;
+  Add(key.GetOrdered64(), std::string(row), *std::move(acl));
+  return key.Done();
 }
 
 void Acls::Add(std::uint64_t number, std::string row, Acl acl) {

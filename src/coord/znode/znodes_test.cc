@@ -129,7 +129,8 @@ TEST(ZnodesTest, AGuardOfASubtreeWantsItsTokenAndSaysNothingAboutKeys) {
   znodes.Apply(AddGuard{"keys", ""});
   AcquireLock acquire;
   acquire.lock = "l";
-  acquire.ttl_ms = 5'000;
+  acquire.session = kOwner.value;
+  acquire.call = 1;
   const Revision token = std::get<TicketState>(znodes.Apply(acquire).body).ticket.token;
   const ZnodeOp fence{.path = "/chroot/quorate-fence-" + std::to_string(token)};
   EXPECT_EQ(znodes.Write({Creation("/ab")}), ZnodeCode::kOk);

@@ -209,8 +209,9 @@ Status SetZooKeeper(const ServeFlags& flags, zookeeper::Properties properties, S
     listen.push_back(*address);
   }
   Result<zookeeper::Settings> settings = zookeeper::ReadSettings(std::move(listen), std::move(properties));
-  if (settings.ok()) config->zookeeper = std::make_shared<const zookeeper::Settings>(*std::move(settings));
-  return settings.status();
+  if (!settings.ok()) return settings.status();
+  config->zookeeper = std::make_shared<const zookeeper::Settings>(*std::move(settings));
+  return Status::Ok();
 }
 
 Status SetListeners(const ServeFlags& flags, ServeConfig* config) {

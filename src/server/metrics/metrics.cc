@@ -188,7 +188,7 @@ std::string RenderMetrics(const MetricsSources& sources) {
   sources.recovery.AddMetrics(&exposition);
   if (sources.vitals) AddVitalsMetrics(sources.vitals(), &exposition);
   AddEtcdMetrics(sources, &exposition);
-  return exposition.Take() + sources.zookeeper();
+  return exposition.Take() + (sources.zookeeper ? sources.zookeeper() : "");
 }
 
 }  // namespace quorate::server

@@ -8,7 +8,7 @@
 namespace quorate::server {
 
 Admin::Admin(MetricsSources sources, StatusSources status, net::HttpService& client_port)
-    : sources_(std::move(sources)), status_(std::move(status)), client_port_(client_port) {}
+    : sources_(std::move(sources)), status_(status), client_port_(client_port) {}
 
 bool Admin::IsOwn(std::string_view target) {
   return target == "/" || target == "/metrics" || target == "/status.json";
