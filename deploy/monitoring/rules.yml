@@ -132,7 +132,7 @@ groups:
           description: "See docs/transactions.md, and: quorate dtx ls. `quorate doctor` says how the cluster is."
       - alert: QuorateNeverCompacted
         expr: |-
-          max by (job) (quorate_revision{job=~".*quorate.*"} >= 100000 and quorate_compact_revision{job=~".*quorate.*"} <= 0 and quorate_auto_compaction{job=~".*quorate.*"} == 0)
+          max by (job) (quorate_revision{job=~".*quorate.*"} >= 100000 and quorate_compact_revision{job=~".*quorate.*"} <= 0 and quorate_auto_compaction{job=~".*quorate.*"} == 0 and quorate_keyspace_bytes{job=~".*quorate.*"} > quorate_keyspace_in_use_bytes{job=~".*quorate.*"})
         for: 1h
         labels: {severity: warning}
         annotations:

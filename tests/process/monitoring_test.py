@@ -131,7 +131,7 @@ def every_other_alert_fires_for_its_cause_alone():
         call("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-days", "90", "-subj", "/CN=n1", "-keyout", pem + ".key", "-out", pem)
         member = cluster.members[0].start("--cert-file", pem, "--key-file", pem + ".key")
         wait_for("a leader", lambda: member.metric("quorate_has_leader"))
-        well = scrape(member)
+        well = {series: "1000" if "keyspace_bytes" in series else value for series, value in scrape(member).items()}  # some history
     day = Day()
     for alert, (metric, value, rise) in causes.items():
         for minute in range(62 if alert in ("EvenVoters", "NeverCompacted") else 18):

@@ -59,8 +59,8 @@ void CheckData(const Picture& picture, Findings* out) {
                      ReplaceRemedy("If one differs", ""),
                      {"Then end the alarm", "quorate alarm disarm"}}});
   }
-  const bool much =
-      best.revision >= kUncompactedRevisions || (quota > 0 && 4 * (best.size_bytes - best.in_use_bytes) > quota);
+  const auto history = best.size_bytes - best.in_use_bytes;  // znodes and locks take revisions, and leave none
+  const bool much = (best.revision >= kUncompactedRevisions && history > 0) || (quota > 0 && 4 * history > quota);
   if (much && best.compact_revision <= 0 && !best.compacts) {
     out->push_back(
         {Severity::kWarning,

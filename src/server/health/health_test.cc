@@ -43,6 +43,7 @@ TEST_F(DiagnosisTest, EachLimitIsWhereTheManualSays) {
   EXPECT_EQ(Beyond(n2.seats[2].clock_ahead_ms, 999, 1000), "warning clocks");
   EXPECT_EQ(Beyond(n2.uptime_seconds, 26 * 3600, 27 * 3600), "warning backup");
   EXPECT_EQ(Beyond(n2.backup_ms, (kTestNow - 26 * 3600) * 1000, (kTestNow - 27 * 3600) * 1000), "warning backup");
+  n1.size_bytes = n1.in_use_bytes + 1;
   EXPECT_EQ(Beyond(n1.revision, 99'999, 100'000), "warning compaction");
   EXPECT_EQ(Beyond(n1.in_doubt_seconds, 60, 61), "warning transactions");
   n1.compacts = true;
