@@ -39,18 +39,19 @@ enum class Table : std::uint8_t {
   kLocal = 0,        // this member's own bookkeeping; in no state hash
   kMeta = 1,         // compact revisions, feature level, whether there are users
   kZnode = 3,        // znodes, their ACLs and sessions: coord/znode/rows.h
-  kConsul = 4,       // reserved
+  kConsul = 4,       // all that Consul's port keeps: coord/consul/
   kSession = 5,      // id of a lease or session -> kind, ttl, deadline
   kSessionKey = 6,   // that id, key of etcd's model -> nothing
   kLock = 7,         // tickets, guards, incidents: coord/lock/rows.h
-  kIntent = 8,       // reserved
-  kDedup = 9,        // reserved
+  kIntent = 8,       // votes of transactions across spaces: coord/txn/
+  kDedup = 9,        // their outcomes, by the client's id
   kMembership = 10,  // replica id -> name, URLs; a removed member's stays
   kTime = 11,        // cluster time, who leads
   kAlarm = 12,       // replica id, alarm type -> nothing
   kUser = 13,        // name -> password hash, roles
   kRole = 14,        // name -> permissions
   kToken = 15,       // log index -> user, digest of the secret, deadline
+  kSpace = 16,       // the fleet's spaces and nodes; in a space, its charter: coord/space/
   kKv = 32,          // revision and sub-revision -> record, without its value when that is large
   kValue = 33,       // revision and sub-revision -> the large value
 };
@@ -75,6 +76,7 @@ constexpr bool IsReplicated(Table table) {
     case Table::kUser:
     case Table::kRole:
     case Table::kToken:
+    case Table::kSpace:
     case Table::kKv:
     case Table::kValue:
       return true;

@@ -23,8 +23,14 @@ namespace quorate::coord {
 //   5: commands whose envelope can grow (coord/command.h)
 //   6: locks, and what fences and Force in an envelope mean (coord/lock/types.h)
 //   7: znodes (coord/znode/types.h)
+//   8: spaces (coord/space/)
+//   9: transactions across them (coord/txn/)
+//  10: Consul's keys, sessions and catalogue (coord/consul/)
 inline constexpr std::uint32_t kFeatureLevelMin = 1;
-inline constexpr std::uint32_t kFeatureLevelMax = 7;
+inline constexpr std::uint32_t kFeatureLevelMax = 10;
+inline constexpr std::uint32_t kSpacesLevel = 8;
+inline constexpr std::uint32_t kTransactionsLevel = 9;
+inline constexpr std::uint32_t kConsulLevel = 10;
 inline constexpr std::uint32_t kMembersLevel = 2;  // from it on the cluster has a member table and alarms
 
 struct PublishMember {  // a member tells the cluster its name and client URLs at start
