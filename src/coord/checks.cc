@@ -150,7 +150,7 @@ bool IsReadOnly(const TxnRequest& request) {
 bool NeedsMembers(const CommandBody& body) {
   return RulesOf(body).level == kMembersLevel;
 }
-std::uint64_t SpaceCost(const CommandBody& body) {
+std::uint64_t RoomCost(const CommandBody& body) {
   return Plan(body).adds_bytes();
 }
 

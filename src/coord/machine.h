@@ -136,6 +136,6 @@ class Machine : public replica::StateMachine {
 bool NeedsMembers(const CommandBody& body);
 
 // What the command may add to the keyspace, as etcd estimates; an exceeded quota refuses what adds anything.
-std::uint64_t SpaceCost(const CommandBody& body);
+std::uint64_t RoomCost(const CommandBody& body);
 
 }  // namespace quorate::coord

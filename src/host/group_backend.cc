@@ -24,7 +24,7 @@ Status FromFate(replica::Fate fate) {
       return coord::errors::LeaderLost();
     case replica::Fate::kOverloaded:
       return coord::errors::TooManyRequests();
-    case replica::Fate::kNoSpace:
+    case replica::Fate::kNoRoom:
       return coord::errors::DiskFull();
     case replica::Fate::kNotReady:
       return coord::errors::NotReady();
@@ -123,7 +123,7 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
       WhenGone(leaving, kGoneTurnsMax, [done, outcome = std::move(outcome)]() mutable { done(std::move(outcome)); });
     };
   }
-  const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::SpaceCost(command.body);
+  const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::RoomCost(command.body);
   if (cost == 0) return Submit(deadline_ns, std::move(command), std::move(done));
   // As etcd: whoever meets the limit raises the alarm, and the request that met it is refused.
   if (OverQuota(cost)) {

@@ -80,7 +80,7 @@ TEST(GroupBackendTest, EveryFateHasItsWordsAndSaysWhetherItMayHaveHappened) {
       {replica::Fate::kNoLeader, "etcdserver: request timed out", false},
       {replica::Fate::kLeaderLost, "etcdserver: request timed out, possibly due to previous leader failure", true},
       {replica::Fate::kOverloaded, "etcdserver: too many requests", false},
-      {replica::Fate::kNoSpace, "quorate: the disk is full: nothing is written until there is room again", false},
+      {replica::Fate::kNoRoom, "quorate: the disk is full: nothing is written until there is room again", false},
       {replica::Fate::kNotReady, "etcdserver: not ready: this member is loading a snapshot", false},
       {replica::Fate::kRefused, "etcdserver: the change is not possible now", false},
   };

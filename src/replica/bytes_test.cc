@@ -15,7 +15,7 @@ TEST(PeerBytes, PeerMessagesAreFixed) {
   const consensus::Membership target{kPinnedMembers.voters, {}, kPinnedMembers.learners};
   const ProposalRefused refused{Incarnation(300), ProposalId(5), consensus::FailureReason::kNotLeader};
   ProposalRefused full{Incarnation(300), ProposalId(5), consensus::FailureReason::kDropped};
-  full.why = ProposalRefused::Why::kNoSpace;
+  full.why = ProposalRefused::Why::kNoRoom;
   ExpectPinned<PeerMessage>(
       {{CoreMessage{Bytes("core")}, "01ac0201636f7265"},
        {ForwardedProposal{kPinnedOrigin, Bytes("command")}, "01ac020202ac0205636f6d6d616e64"},

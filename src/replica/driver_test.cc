@@ -47,7 +47,7 @@ class ManualLog final : public wal::Log {
   void Release(GroupId, const consensus::SnapshotMeta&, LogIndex) override {}
   LogIndex first(GroupId) const override { return LogIndex(1); }
   std::uint64_t bytes() const override { return 0; }
-  bool low_on_space() const override { return false; }
+  bool low_on_room() const override { return false; }
   wal::LogStats stats() const override { return {}; }
   void CompleteOne() {
     std::function<void()> done = std::move(done_.front());

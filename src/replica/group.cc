@@ -223,7 +223,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       return;
     }
     if (const std::optional<Fate> refused = WhyRefuse()) {
-      Drop(message.origin, *refused == Fate::kNoSpace ? Why::kNoSpace : Why::kBound);
+      Drop(message.origin, *refused == Fate::kNoRoom ? Why::kNoRoom : Why::kBound);
       return;
     }
     if (const Status good = env_.machine.CheckForwarded(message.command); !good.ok()) {
@@ -417,7 +417,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
 
   static Fate FateOf(Why why) {
     if (why == Why::kNotUnderstood) return Fate::kNotCapable;
-    return why == Why::kNoSpace ? Fate::kNoSpace : Fate::kOverloaded;
+    return why == Why::kNoRoom ? Fate::kNoRoom : Fate::kOverloaded;
   }
   void RefusedAt(ProposalId id, consensus::FailureReason reason, Why why) {
     switch (reason) {

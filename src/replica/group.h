@@ -40,7 +40,7 @@ enum class Fate : std::uint8_t {
   kNoLeader = 4,    // the deadline passed and it was sent to nobody: certainly not decided
   kOverloaded = 5,  // over a bound: certainly not decided
   kNotReady = 6,    // this member's state is being replaced by a snapshot: nothing was read
-  kNoSpace = 7,     // the disk is nearly full: certainly not decided
+  kNoRoom = 7,      // the disk is nearly full: certainly not decided
   kRefused = 8,     // a change of members, or a transfer, that is not legal now: certainly not decided
   kNotCapable = 9,  // the leader's build does not understand the command: certainly not decided
 };
@@ -85,7 +85,7 @@ struct GroupOptions {
   std::function<std::unique_ptr<Snapshots>(SnapshotHost& host, StateMachine& machine)> make_snapshots;
 
   // Asked before a proposal of this member's clients, and on the leader before a forwarded one, is taken: kOverloaded,
-  // kNoSpace (the log is low on space), or empty. May be empty.
+  // kNoRoom (the log is low on room), or empty. May be empty.
   std::function<std::optional<Fate>()> refuse;
   // While it says yes (flushing is behind), a leader lets proposals wait until their deadline; more than
   // pending_bytes_max of them are refused. Asked again with every tick. May be empty.

@@ -435,9 +435,9 @@ TEST_F(GroupTest, AFollowerWhoseFlushingIsBehindIsHeardAllTheSame) {
 
 TEST_F(GroupTest, AFullDiskOfTheLeaderIsSaidToWhoeverAsks) {
   Begin(3);
-  Leader()->refuse = Fate::kNoSpace;
-  EXPECT_EQ(Put(*Leader(), "x"), Fate::kNoSpace);
-  EXPECT_EQ(Put(Follower(), "x"), Fate::kNoSpace);
+  Leader()->refuse = Fate::kNoRoom;
+  EXPECT_EQ(Put(*Leader(), "x"), Fate::kNoRoom);
+  EXPECT_EQ(Put(Follower(), "x"), Fate::kNoRoom);
   Leader()->refuse.reset();
   EXPECT_EQ(Put(Follower(), "x"), Fate::kApplied);
 }

@@ -34,7 +34,7 @@ struct ProposalRefused {
   consensus::FailureReason reason = consensus::FailureReason::kNotLeader;
   enum class Why : std::uint8_t {  // with kDropped
     kNotUnderstood = 0,            // the command is damaged, or of a newer build than the leader's
-    kNoSpace = 1,                  // the leader's disk is nearly full
+    kNoRoom = 1,                   // the leader's disk is nearly full
     kBound = 2,                    // over a bound; the frame does not say it
   };
   Why why = Why::kBound;

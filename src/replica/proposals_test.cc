@@ -136,7 +136,7 @@ TEST(PeerMessage, AChangeOfMembersAndARefusalForWantOfSpaceComeBackAsTheyWere) {
   EXPECT_EQ(std::get<ForwardedChange>(*decoded).target, change.target);
   EXPECT_EQ(std::get<ForwardedChange>(*decoded).origin, change.origin);
   using Why = ProposalRefused::Why;
-  for (const auto& [why, last] : {std::pair(Why::kBound, '\2'), {Why::kNoSpace, '\1'}, {Why::kNotUnderstood, '\0'}}) {
+  for (const auto& [why, last] : {std::pair(Why::kBound, '\2'), {Why::kNoRoom, '\1'}, {Why::kNotUnderstood, '\0'}}) {
     const ProposalRefused refused{Incarnation(2), ProposalId(9), consensus::FailureReason::kDropped, why};
     const Bytes frame = EncodePeerMessage(GroupId(1), refused);
     EXPECT_EQ(frame.view().back(), last);

@@ -417,7 +417,7 @@ class Node {
     options.log_release_step_bytes =
         std::min(options.log_release_step_bytes, config_.log_keep_bytes / kReleaseStepsOfKeeping);
     options.refuse = [this]() -> std::optional<replica::Fate> {
-      return log_->low_on_space() || engine_->out_of_room() ? std::optional(replica::Fate::kNoSpace) : std::nullopt;
+      return log_->low_on_room() || engine_->out_of_room() ? std::optional(replica::Fate::kNoRoom) : std::nullopt;
     };
     options.on_removed = [this] {
       const std::vector<ReplicaId> removed = machine().removed_members();
@@ -511,10 +511,9 @@ class Node {
   }
 
   void TakePulse() {
-    pulse_.emplace(health::Pulse::Sources{config_, host_->group(), host_->backend(), *transport_, links(), *memory_,
-                                          *disk_, clock_, *reactors_, meter_, *recovery_,
-                                          descriptors_.client_connections,
-                                          [this] { return log_->low_on_space() || engine_->out_of_room(); }});
+    pulse_.emplace(health::Pulse::Sources{
+        config_, host_->group(), host_->backend(), *transport_, links(), *memory_, *disk_, clock_, *reactors_, meter_,
+        *recovery_, descriptors_.client_connections, [this] { return log_->low_on_room() || engine_->out_of_room(); }});
     fronts_.admin.ServeVitals([this] { return health::EncodeVitals(pulse_->All()); });
     fronts_.etcd.ServeVitals([this] { return health::EncodeVitals(pulse_->AllForAnybody()); });
   }

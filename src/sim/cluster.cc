@@ -154,7 +154,7 @@ void Cluster::Restart(Member& member) {
       case StartOutcome::kPowerLost:
         Crash(member, Exit::kHost, env::Survival::kTornSectors);
         break;
-      case StartOutcome::kNoSpace:
+      case StartOutcome::kNoRoom:
         member.Crash(Exit::kProcess, env::Survival::kEverything);
         scheduler_.After(random_.Below(2 * kSecond), kSimulator, [this, &member] { Restart(member); });
         return;

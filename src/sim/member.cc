@@ -131,7 +131,7 @@ struct Member::Life {
   SimExecutor executor;
   std::unique_ptr<wal::Log> log;
   env::PastStarts starts;
-  bool low_on_space = false;
+  bool low_on_room = false;
   std::unique_ptr<env::Transport> transport;
   std::unique_ptr<store::MemoryEngine> engine;
   std::unique_ptr<host::GroupHost> host;
@@ -359,7 +359,7 @@ StartOutcome Member::Open() {
 // What a start may be refused for; everything else is a finding.
 StartOutcome Member::Refused(const Status& status) {
   if (disk_->stopped()) return StartOutcome::kPowerLost;
-  if (faults_.disk_limited && status.code() == StatusCode::kResourceExhausted) return StartOutcome::kNoSpace;
+  if (faults_.disk_limited && status.code() == StatusCode::kResourceExhausted) return StartOutcome::kNoRoom;
   if (damage_.log && status.code() == StatusCode::kDataLoss) return StartOutcome::kDamaged;
   monitor_.Report("recovery", "member " + std::to_string(id().value) + ": " + status.message());
   return StartOutcome::kPowerLost;
@@ -376,7 +376,7 @@ StartOutcome Member::OpenLog() {
     monitor_.Report("recovery", "the log failed on a good disk: " + status.message());
   };
   if (options_.lives != nullptr) log_options.incarnation_leap = leaps_.Below(kLeapBelow);
-  log_options.on_space = [this](bool low) { life_->low_on_space = low; };
+  log_options.on_room = [this](bool low) { life_->low_on_room = low; };
   Result<std::unique_ptr<wal::Log>> log = wal::Log::Open(*disk_, life_->executor, std::move(log_options));
   if (!log.ok()) return Refused(log.status());
   // What a member has forgotten was on its disk when it was decided.
@@ -438,7 +438,7 @@ replica::GroupOptions Member::GroupOptions() {
   options.on_forgetful = [this](ReplicaId peer) {
     if (options_.lives != nullptr) options_.lives->Accuse(id(), peer);
   };
-  options.refuse = [this] { return life_->low_on_space ? std::optional(replica::Fate::kNoSpace) : std::nullopt; };
+  options.refuse = [this] { return life_->low_on_room ? std::optional(replica::Fate::kNoRoom) : std::nullopt; };
   return options;
 }
 

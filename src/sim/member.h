@@ -69,7 +69,7 @@ enum class Standing : std::uint8_t {
   kGone,     // never comes back
 };
 
-enum class StartOutcome : std::uint8_t { kRunning, kPowerLost, kNoSpace, kDamaged };
+enum class StartOutcome : std::uint8_t { kRunning, kPowerLost, kNoRoom, kDamaged };
 
 class Member {
  public:

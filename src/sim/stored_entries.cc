@@ -38,7 +38,7 @@ class ObservedLog final : public wal::Log {
   }
   LogIndex first(GroupId group) const override { return log_->first(group); }
   std::uint64_t bytes() const override { return log_->bytes(); }
-  bool low_on_space() const override { return log_->low_on_space(); }
+  bool low_on_room() const override { return log_->low_on_room(); }
   Status Close() override { return log_->Close(); }
   wal::LogStats stats() const override { return log_->stats(); }
 

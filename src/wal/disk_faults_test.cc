@@ -33,7 +33,7 @@ struct Ground {
   Ground() {
     options.segment_bytes = 4 << 10;
     options.on_failure = [this](const Status& status) { failures.push_back(status.message()); };
-    options.on_space = [this](bool low) { space.push_back(low); };
+    options.on_room = [this](bool low) { space.push_back(low); };
   }
   Result<std::unique_ptr<Log>> Open() { return Log::Open(disk, executor, options); }
   void Reopen() {
@@ -113,7 +113,7 @@ TEST(LogOnFailingDisk, EachSingleCallUnderLoadMayFail) {
         const bool failed = ground.faults.hits() > 0;
         if (ground.failures.empty()) {
           EXPECT_EQ(ground.done, ground.submitted) << "a silent stall";
-          EXPECT_FALSE(ground.log->low_on_space());
+          EXPECT_FALSE(ground.log->low_on_room());
         } else {
           EXPECT_FALSE(IsFull(error)) << ground.failures[0];
           EXPECT_THAT(ground.failures, ElementsAre(HasSubstr(text)));
@@ -145,7 +145,7 @@ TEST(LogOnFailingDisk, AllocatedRoomThatIsNotThereIsWaitedForAlsoWhenItComesBack
       ground.Put(5);
       ground.executor.RunFor(5 * kSecond);
       EXPECT_LT(ground.done, ground.submitted);
-      EXPECT_TRUE(ground.log->low_on_space());
+      EXPECT_TRUE(ground.log->low_on_room());
       ground.faults.Heal();
       ground.executor.RunFor(3 * kSecond);
       EXPECT_EQ(ground.done, ground.submitted);

@@ -91,7 +91,7 @@ class LogImpl final : public Log {
   void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override;
   LogIndex first(GroupId group) const override;
   std::uint64_t bytes() const override { return segments_.bytes(); }
-  bool low_on_space() const override { return state_.low; }
+  bool low_on_room() const override { return state_.low; }
   Status Close() override;
   LogStats stats() const override;
 
@@ -740,8 +740,8 @@ void LogImpl::SetLow(bool low) {
   if (state_.low == low) return;
   state_.low = low;
   if (!low) LogInfo("the log has room again");
-  if (!options_.on_space) return;
-  executor_.Post(Guard([this, low] { options_.on_space(low); }));
+  if (!options_.on_room) return;
+  executor_.Post(Guard([this, low] { options_.on_room(low); }));
 }
 
 void LogImpl::Retry() {
@@ -881,7 +881,7 @@ LogStats LogImpl::stats() const {
   stats.segments = segments_.count();
   stats.released = segments_.removed();
   stats.disk_bytes = segments_.bytes();
-  stats.low_on_space = state_.low;
+  stats.low_on_room = state_.low;
   return stats;
 }
 

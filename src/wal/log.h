@@ -23,9 +23,9 @@
 // (consensus::Options); 1 GiB is a CHECK.
 //
 // A full disk: segments are allocated before they are needed, and the file `reserve` is one more. When the next
-// segment cannot be allocated, `on_space(true)` asks the server to refuse new client writes; what still comes is
+// segment cannot be allocated, `on_room(true)` asks the server to refuse new client writes; what still comes is
 // written to the present segment and then to the reserve. When that is full too, batches wait, as on a slow disk. Once
-// a second the log tries again, and `on_space(false)` says that there is room for both. Where the file system can
+// a second the log tries again, and `on_room(false)` says that there is room for both. Where the file system can
 // allocate, no write is begun that may find no room half way; elsewhere such a write is made again, as a whole.
 #pragma once
 
@@ -66,7 +66,7 @@ struct LogOptions {
   std::uint64_t retention_ns = 0;
   const env::Clock* clock = nullptr;       // names them by their time; needed with retention_ns only
   std::function<void(Status)> on_failure;  // the disk failed: the node must stop
-  std::function<void(bool low)> on_space;  // the disk is full, or no longer; may be empty
+  std::function<void(bool low)> on_room;   // the disk is full, or no longer; may be empty
 };
 
 struct LogStats {
@@ -77,7 +77,7 @@ struct LogStats {
   std::uint64_t released = 0;    // segments removed or archived in this life
   std::uint64_t rewritten = 0;   // entries rewritten forward
   std::uint64_t disk_bytes = 0;  // as bytes()
-  bool low_on_space = false;
+  bool low_on_room = false;
 };
 
 class Log {
@@ -115,7 +115,7 @@ class Log {
   // The lowest index that Load gives, if the log holds any from there on.
   virtual LogIndex first(GroupId group) const = 0;
   virtual std::uint64_t bytes() const = 0;  // of segments on disk, the archive not counted
-  virtual bool low_on_space() const = 0;    // what on_space said last
+  virtual bool low_on_room() const = 0;     // what on_room said last
 
   // Writes the last durable mark and syncs; blocking, for SIGTERM. Nothing may be submitted afterwards. A write under
   // way is left to end by itself: it carries the mark for the one before it, and nobody was told of its own batches.

@@ -44,7 +44,7 @@ class ReleaseTest : public testing::Test {
   ReleaseTest() {
     options_.segment_bytes = 4 << 10;
     options_.clock = &clock_;
-    options_.on_space = [this](bool low) { space_.push_back(low); };
+    options_.on_room = [this](bool low) { space_.push_back(low); };
   }
   void Open() {
     log_.reset();
@@ -258,8 +258,8 @@ TEST_F(ReleaseTest, AFullDiskIsAnnouncedTheReserveIsUsedAndRoomBringsItBack) {
   disk_.SetCapacity(disk_.used() + 100);
   PutUpTo(12);  // into the prepared segment and the reserve
   EXPECT_THAT(space_, ElementsAre(true));
-  EXPECT_TRUE(log_->low_on_space());
-  EXPECT_TRUE(log_->stats().low_on_space);
+  EXPECT_TRUE(log_->low_on_room());
+  EXPECT_TRUE(log_->stats().low_on_room);
   const std::uint64_t acknowledged = done_;
   EXPECT_GE(acknowledged, 11u);
   EXPECT_FALSE(disk_.Exists("wal/reserve"));

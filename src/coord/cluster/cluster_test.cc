@@ -275,15 +275,15 @@ TEST(FeatureLevelTest, ALevelThisBuildDoesNotKnowIsRefusedInWords) {
   EXPECT_EQ(opened.status(), Status(StatusCode::kUnimplemented, kWhy));
 }
 
-TEST(SpaceCostTest, IsEtcdsEstimate) {
-  EXPECT_EQ(SpaceCost(MachineHarness::MakePut("key", "value")), 256u + 8);
-  EXPECT_EQ(SpaceCost(LeaseGrantRequest{1, 1}), 64u);
-  EXPECT_EQ(SpaceCost(DeleteRangeRequest{"a", {}, false}), 0u);
+TEST(RoomCostTest, IsEtcdsEstimate) {
+  EXPECT_EQ(RoomCost(MachineHarness::MakePut("key", "value")), 256u + 8);
+  EXPECT_EQ(RoomCost(LeaseGrantRequest{1, 1}), 64u);
+  EXPECT_EQ(RoomCost(DeleteRangeRequest{"a", {}, false}), 0u);
   TxnRequest txn;
   txn.success.push_back(MachineHarness::MakePut("k", ""));
   txn.success.push_back(MachineHarness::MakePut("l", ""));
   txn.failure.push_back(MachineHarness::MakePut("k", "0123456789"));
-  EXPECT_EQ(SpaceCost(txn), 2u * 257);
+  EXPECT_EQ(RoomCost(txn), 2u * 257);
 }
 
 }  // namespace
