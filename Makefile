@@ -41,6 +41,7 @@ image: build packages-image
 
 test test-full: packages-zookeeper packages-zookeeper-clients
 test-full: packages-zookeeper-users
+test test-full bench: packages-consul
 
 test: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests

@@ -93,6 +93,7 @@ include(fuzz/mutations.cmake)
 add_subdirectory(crash_lab)
 add_subdirectory(packaging)
 add_subdirectory(zookeeper)
+add_subdirectory(consul)
 add_subdirectory(kubernetes)
 add_test(NAME mutants.places COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/places_test.py)
 

@@ -1,0 +1,197 @@
+"""Datacenters for the tests in this folder: Quorate with its Consul port, or Consul 1.8.7 (tools/install-packages consul), on loopback alone.
+
+    with datacenter(3) as servers:
+        assert servers.members[0].put("kv/a", "x").good
+
+QUORATE_REAL_CONSUL=1 puts a real Consul in Quorate's place, which shows that a test asks for what Consul does.
+"""
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "process"))
+import cluster  # noqa: E402
+from api import Connection  # noqa: E402
+from cluster import PATIENCE_SECONDS, free_ports, wait_for  # noqa: E402
+
+REAL = os.environ.get("QUORATE_REAL_CONSUL") == "1"
+CONSUL = cluster.ROOT / "build/consul/usr/bin/consul"
+if not CONSUL.exists() and "QUORATE_PEERS" in os.environ:
+    CONSUL = pathlib.Path(os.environ["QUORATE_PEERS"]) / "consul/consul"
+ENVIRONMENT = {"PATH": os.defpath, "CHECKPOINT_DISABLE": "1"}  # for Consul's program: no settings of the user's, no call to its makers
+SKIPPED = 77
+
+
+class Server(cluster.Member):
+    """`address` is the port of the HTTP API, `dns` that of DNS. Each call has a connection of its own and gives an api.Answer."""
+
+    def __init__(self, servers, index):
+        super().__init__(servers, index, free_ports(3))
+        self.address, self.dns = (f"127.0.0.1:{port}" for port in free_ports(2))
+
+    def connect(self, **how):
+        return Connection(self.address, self.cluster.token, **how)
+
+    def call(self, *request, **how):
+        with self.connect() as connection:
+            return connection.call(*request, **how)
+
+    def get(self, path, **how):
+        return self.call("GET", path, **how)
+
+    def put(self, path, body=None, **how):
+        return self.call("PUT", path, body, **how)
+
+    def delete(self, path, **how):
+        return self.call("DELETE", path, **how)
+
+    def healthy(self):
+        """It serves, and is in the catalogue, as its sessions need."""
+        assert self.process.poll() is None, f"{self.name} has ended"
+        if self.cluster.acl and not self.cluster.token:
+            self.cluster.token = self.put("acl/bootstrap").good["SecretID"]
+        return any(check["CheckID"] == "serfHealth" and check["Status"] == "passing" for check in self.get(f"health/node/{self.name}").good)
+
+    def cli(self, *words, **how):
+        """Runs Consul's command line against it."""
+        return subprocess.run([CONSUL, *words], env=self.environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS, **how)
+
+    @property
+    def environment(self):
+        return {**ENVIRONMENT, "CONSUL_HTTP_ADDR": self.address, "CONSUL_HTTP_TOKEN": self.cluster.token or ""}
+
+    @contextlib.contextmanager
+    def frozen(self):
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
+        try:
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
+
+
+def flattened(settings, prefix=""):
+    for key, value in settings.items():
+        if isinstance(value, dict):
+            yield from flattened(value, f"{prefix}{key}.")
+        else:
+            yield f"{prefix}{key}={value if isinstance(value, str) else json.dumps(value)}"
+
+
+class QuorateServer(Server):
+    def start(self, *extra):
+        settings = [word for setting in flattened(self.cluster.settings) for word in ("--consul", setting)]
+        return super().start("--listen-consul", self.address, *(["--listen-dns", self.dns] if self.cluster.dns else []), *settings, *extra)
+
+    def leads(self):
+        return self.metric("quorate_is_leader")
+
+
+class RealServer(Server):
+    """Its Raft is on the port `peer`, its gossip on `admin`."""
+
+    def start(self, *extra):
+        named = {"http": self.address, "server": self.peer, "serf_lan": self.admin, **({"dns": self.dns} if self.cluster.dns else {})}
+        settings = {"server": True, "node_name": self.name, "data_dir": str(self.data_dir), "bootstrap_expect": self.cluster.size,
+                    "bind_addr": "127.0.0.1", "client_addr": "127.0.0.1", "disable_update_check": True, "disable_anonymous_signature": True,
+                    "ports": {"dns": -1, "serf_wan": -1} | {name: int(address.split(":")[1]) for name, address in named.items()},
+                    "retry_join": [member.admin for member in self.cluster.members if member is not self], "retry_interval": "1s",
+                    "primary_datacenter": self.cluster.settings.get("datacenter", "dc1"), "log_level": "warn",
+                    "performance": {"raft_multiplier": 1 if self.cluster.size == 1 else 2}, **self.cluster.settings}
+        file = self.cluster.directory / f"{self.name}.json"
+        file.write_text(json.dumps(settings))
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen([CONSUL, "agent", "-config-file", file, *self.cluster.flags, *extra], stdout=log, stderr=log,
+                                            env=ENVIRONMENT)
+        return self
+
+    def healthy(self):
+        if not super().healthy():
+            return False
+        if self.cluster.acl:  # without a token of its own, its agent cannot tell its catalogue anything
+            self.put("agent/token/agent", {"Token": self.cluster.token}).good
+        return True
+
+    def leads(self):
+        return self.get("agent/self").good["Stats"]["consul"]["leader"] == "true"
+
+
+class Datacenter(cluster.Cluster):
+    """`settings` are as in Consul's configuration files, `flags` for `quorate serve` or `consul agent`.
+
+    `acl` is the default policy, "deny" or "allow"; then calls carry `token`, which the bootstrap gave, unless they name another or "".
+    """
+
+    def __init__(self, size=1, settings=None, start=True, flags=(), dns=False, acl=None, protocol=cluster.PROTOCOL):
+        super().__init__(0, protocol, start, flags)
+        self.size, self.dns, self.acl, self.token = size, dns, acl, None
+        self.settings = ({"acl": {"enabled": True, "default_policy": acl}} if acl else {}) | (settings or {})
+        self.members = [self.server(self, index) for index in range(size)]
+
+    def __enter__(self):
+        try:
+            return super().__enter__()
+        except BaseException:
+            self.__exit__(*sys.exc_info())
+            raise
+
+    def running(self):
+        return [member for member in self.members if member.process and member.process.poll() is None]
+
+    def leader(self):
+        return wait_for("a leader", lambda: next((member for member in self.running() if member.leads()), None))
+
+    def leader_first(self):
+        leader = self.leader()
+        return [leader, *(member for member in self.running() if member is not leader)]
+
+
+class Quorate(Datacenter):
+    server = QuorateServer
+
+    def __init__(self, *arguments, **how):
+        super().__init__(*arguments, **how)
+        if self.size > 1 and "--election-timeout" not in self.flags:  # an election fails calls; a busy machine is not to cause one
+            self.flags = [*self.flags, "--election-timeout", "1500ms"]
+
+
+class Consul(Datacenter):
+    server = RealServer
+
+
+datacenter = Consul if REAL else Quorate
+
+
+def ours(test):
+    """Marks a test of what Consul does not promise."""
+    test.ours = True
+    return test
+
+
+def needs_consul(test):
+    """Marks a test that is skipped where Consul's program could not be had."""
+    test.needs_consul = True
+    return test
+
+
+def same(got, expected):
+    assert got == expected, f"line {sys._getframe(1).f_lineno}: {repr(got)[:600]} in place of {repr(expected)[:600]}"
+
+
+def run(tests, slow=()):
+    """`slow` ones run by name, or with --slow."""
+    if sys.argv[1:] == ["--slow"]:
+        tests, sys.argv[1:] = slow, []
+    elif sys.argv[1:]:
+        tests = [*tests, *slow]
+    skipped = [test for test in tests if hasattr(test, "needs_consul") and not CONSUL.exists()]
+    for test in skipped:
+        print(f"skip  {test.__name__}: there is no Consul (tools/install-packages consul)")
+    if skipped == list(tests):
+        sys.exit(SKIPPED)
+    cluster.run([test for test in tests if test not in skipped and (not REAL or not hasattr(test, "ours") or test.__name__ in sys.argv[1:])])
