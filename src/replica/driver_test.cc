@@ -41,6 +41,11 @@ class ManualLog final : public wal::Log {
   std::uint64_t found() const override { return 0; }
   std::uint64_t position() const override { return 0; }
   consensus::Recovered TakeRecovered(GroupId) override { return {}; }
+  void Begin(GroupId, Bytes, std::function<void()>) override {}
+  void End(GroupId, std::function<void()>) override {}
+  std::map<GroupId, Bytes> groups() const override { return {}; }
+  std::vector<GroupId> Laggards() const override { return {}; }
+  std::uint64_t queued_bytes() const override { return 0; }
   void Submit(GroupId, consensus::WriteBatch, std::function<void()> done) override { done_.push_back(std::move(done)); }
   void Load(GroupId, consensus::LoadLog, std::function<void(std::vector<Entry>)> done) override { done({}); }
   Status Close() override { return Status::Ok(); }

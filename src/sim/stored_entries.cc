@@ -22,6 +22,13 @@ class ObservedLog final : public wal::Log {
     stored_.OnRecovered(member_, recovered);
     return recovered;
   }
+  void Begin(GroupId group, Bytes spec, std::function<void()> done) override {
+    log_->Begin(group, std::move(spec), std::move(done));
+  }
+  void End(GroupId group, std::function<void()> done) override { log_->End(group, std::move(done)); }
+  std::map<GroupId, Bytes> groups() const override { return log_->groups(); }
+  std::vector<GroupId> Laggards() const override { return log_->Laggards(); }
+  std::uint64_t queued_bytes() const override { return log_->queued_bytes(); }
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override {
     std::vector<consensus::LogOp> ops = batch.ops;
     log_->Submit(group, std::move(batch), [this, ops = std::move(ops), done = std::move(done)] {

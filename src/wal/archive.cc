@@ -189,6 +189,13 @@ bool ArchiveReaderImpl::ReplayRecord(RecordPlace place, const Record& record) {
       }
       return true;
     }
+    case RecordType::kBegins:
+      return DecodeBegins(body).has_value();
+    case RecordType::kGone: {
+      const std::optional<GroupId> gone = DecodeGone(body);
+      if (gone) groups_.erase(*gone);
+      return gone.has_value();
+    }
   }
   return false;
 }

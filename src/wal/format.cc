@@ -365,6 +365,30 @@ std::optional<Rewritten> DecodeRewritten(const Bytes& body) {
   return found;
 }
 
+void AppendBegins(const Begins& begins, Writer* out) {
+  AppendRecord(RecordType::kBegins, out, [&] {
+    out->PutId(begins.group);
+    out->PutBytes(begins.spec.view());
+  });
+}
+
+std::optional<Begins> DecodeBegins(const Bytes& body) {
+  Reader reader(body.view());
+  Begins begins{reader.GetId<GroupId>(), Bytes::Copy(reader.GetBytes())};
+  if (!reader.Done()) return std::nullopt;
+  return begins;
+}
+
+void AppendGone(GroupId group, Writer* out) {
+  AppendRecord(RecordType::kGone, out, [&] { out->PutId(group); });
+}
+
+std::optional<GroupId> DecodeGone(const Bytes& body) {
+  Reader reader(body.view());
+  const auto group = reader.GetId<GroupId>();
+  return reader.Done() ? std::optional(group) : std::nullopt;
+}
+
 std::optional<std::map<LogIndex, consensus::Entry>> DecodeEntries(const Record& record) {
   std::map<LogIndex, consensus::Entry> entries;
   const Bytes body = Bytes::Copy(record.body);

@@ -5,8 +5,7 @@
 //   NNNNNNNNNN.segment  header, then writes one after another, then zeros
 //   write               header (number, durable mark, checksum that covers where it stands), then its records
 //   record              header (type, length, checksum), then its body: a batch, a group's state at a segment's start,
-//   a
-//                       release, or entries rewritten forward
+//                       a release, entries rewritten forward, or that a group begins or is gone
 //   archive/NNNNNNNNNN-SECONDS.segment  a released segment that is kept
 //
 // Called by log.cc, recovery.cc and tests. Decoders take any bytes: they never read past their input and never abort.
@@ -94,7 +93,14 @@ std::optional<WriteHeader> DecodeWriteHeader(std::string_view input, const Write
 
 // ---- records
 
-enum class RecordType : std::uint8_t { kBatch = 1, kGroupState = 2, kRelease = 3, kRewritten = 4 };
+enum class RecordType : std::uint8_t {
+  kBatch = 1,
+  kGroupState = 2,
+  kRelease = 3,
+  kRewritten = 4,
+  kBegins = 5,
+  kGone = 6
+};
 
 inline constexpr std::uint32_t kRecordHeaderBytes = 12;
 
@@ -147,6 +153,18 @@ struct Rewritten {
 };
 void AppendRewritten(const Rewritten& rewritten, Writer* out);
 std::optional<Rewritten> DecodeRewritten(const Bytes& body);  // as DecodeBatch
+
+// The node has this group. Said again behind its state at the beginning of each segment.
+struct Begins {
+  GroupId group;
+  Bytes spec;
+};
+void AppendBegins(const Begins& begins, Writer* out);
+std::optional<Begins> DecodeBegins(const Bytes& body);
+
+// Nothing that was written of this group before counts.
+void AppendGone(GroupId group, Writer* out);
+std::optional<GroupId> DecodeGone(const Bytes& body);
 
 // The entries that a batch or rewritten record put, and the last word on each index. None: neither, or it does not
 // decode.

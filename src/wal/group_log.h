@@ -24,6 +24,7 @@ inline std::uint64_t EntryBytes(const consensus::Entry& entry) {
 }
 
 struct GroupLog {
+  std::optional<Bytes> spec;  // with which it began
   std::optional<Bytes> hard_state;
   consensus::SnapshotMeta snapshot;
   LogIndex last;  // of the log, wherever its entries stand; 0 = none since the last installed snapshot

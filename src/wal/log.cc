@@ -5,10 +5,12 @@
 #include <map>
 #include <optional>
 #include <utility>
+#include <variant>
 
 #include "base/bug.h"
 #include "base/log.h"
 #include "wal/format.h"
+#include "wal/holders.h"
 #include "wal/recovery.h"
 #include "wal/rewriter.h"
 #include "wal/segments.h"
@@ -21,7 +23,7 @@ constexpr std::uint64_t kSegmentBytesMax = 1 << 30;  // offsets have 32 bits
 constexpr std::uint64_t kWriteBytesMax = 1 << 30;
 constexpr std::size_t kWriteReserveMax = 1 << 20;
 constexpr std::uint64_t kPieceBytesMin = 4 << 10;
-constexpr SegmentNumber kNoSegment = UINT32_MAX;
+constexpr SegmentNumber kLagging = 2;              // segments behind; fewer than the rewriter waits for
 constexpr std::uint64_t kRetryNs = 1'000'000'000;  // after the disk was full
 
 using LoadDone = std::function<void(std::vector<consensus::Entry>)>;
@@ -29,12 +31,13 @@ using LoadDone = std::function<void(std::vector<consensus::Entry>)>;
 // What goes to disk together. Records are encoded when they are submitted, behind room for the write's header, so the
 // buffer is built once and handed to the disk as it is.
 struct Write {
+  struct Gone {};
   struct Member {
     GroupId group;
-    consensus::WriteBatch batch;
-    std::optional<consensus::SnapshotMeta> release;  // then there is no batch
-    std::uint32_t offset = 0;                        // of its record in `buffer`
+    std::variant<consensus::WriteBatch, Release, Begins, Gone> what;
+    std::uint32_t offset = 0;  // of its record in `buffer`
     std::function<void()> done;
+    std::uint64_t life = 0;  // of the group, in which alone `done` is called; 0 = in any
   };
   struct Moved {  // an entry that `head` has a copy of
     GroupId group;
@@ -46,6 +49,7 @@ struct Write {
     GroupId group;
     consensus::LoadLog wanted;
     LoadDone done;
+    std::uint64_t life = 0;
   };
   Writer head;  // goes before the members: entries rewritten forward
   Writer buffer;
@@ -86,6 +90,11 @@ class LogImpl final : public Log {
   std::uint64_t found() const override { return found_; }
   std::uint64_t position() const override { return position_; }
   consensus::Recovered TakeRecovered(GroupId group) override;
+  void Begin(GroupId group, Bytes spec, std::function<void()> done) override;
+  void End(GroupId group, std::function<void()> done) override;
+  std::map<GroupId, Bytes> groups() const override;
+  std::vector<GroupId> Laggards() const override;
+  std::uint64_t queued_bytes() const override { return state_.queued_bytes; }
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override;
   void Load(GroupId group, consensus::LoadLog wanted, LoadDone done) override;
   void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override;
@@ -100,6 +109,10 @@ class LogImpl final : public Log {
     std::vector<SegmentNumber> segments;
     std::vector<std::string> unfinished;
   };
+  struct Life {  // of a group as its callers see it, ahead of what is durable; End ends it
+    std::uint64_t number = 0;
+    PersistSeq last_seq;
+  };
 
   Result<Found> Look(env::Disk& disk) const;
   Status CheckIdentity(const Identity& found) const;
@@ -111,6 +124,9 @@ class LogImpl final : public Log {
 
   enum class Room { kHere, kAfterMark, kNone };
 
+  Life& LifeOf(GroupId group);
+  bool Lives(GroupId group, std::uint64_t life) const;
+  void Enqueue(Write::Member member, bool sync);  // whose record was just appended to the tail
   void MaybeStart();
   Write& Tail();                              // the write that takes new records
   Write TakeFirst();                          // of the queue
@@ -123,8 +139,9 @@ class LogImpl final : public Log {
   void PutDown(std::string bytes, bool announces, SegmentNumber needed);
   void OnWritten(Status status);
   void Apply(const Write& write);
-  void ApplyBatch(const Write::Member& member);
-  void ApplyRelease(const Write::Member& member);
+  void ApplyBatch(GroupLog& group, const consensus::WriteBatch& batch, std::uint32_t offset);
+  void ApplyRelease(GroupLog& group, const consensus::SnapshotMeta& meta);
+  void NoteHeld(GroupId group, const EntryIndex& index);
 
   void LookForRemoval();
   void PrepareSegment();
@@ -157,6 +174,10 @@ class LogImpl final : public Log {
   Incarnation incarnation_;
   bool fresh_ = false;
   std::map<GroupId, GroupLog> groups_;
+  std::map<GroupId, Life> lives_;
+  std::uint64_t lives_begun_ = 0;
+  Holders held_;    // by entries that can be loaded
+  Holders needed_;  // by those of them that a start needs
 
   std::deque<Write> queue_;  // never empty; the last takes what comes, the ones before it are full
   Write in_flight_;
@@ -174,8 +195,7 @@ class LogImpl final : public Log {
     bool prepare_failed = false;  // the next segment could not be made
     bool prepare_warned = false;
     env::TimerId retry = 0;
-    SegmentNumber needed = kNoSegment;  // by a start, of entries in durable writes; not above the true one
-    SegmentNumber announced = 0;        // what the last durable write says is the oldest that a start needs
+    SegmentNumber announced = 0;  // what the last durable write says is the oldest that a start needs
     std::uint64_t queued_bytes = 0;
   } state_;
   std::uint64_t number_ = 0;  // of the last write begun; all before it are durable
@@ -286,13 +306,11 @@ Status LogImpl::StartAgain(env::Disk& disk, const IdentityFile& identity, const 
   groups_ = std::move(log->groups);
   state_.announced = log->oldest;
   for (const auto& [id, group] : groups_) {
-    if (const SegmentNumber needed = group.index.oldest_needed(); needed != 0) {
-      state_.needed = std::min(state_.needed, needed);
-    }
+    LifeOf(id);
+    NoteHeld(id, group.index);
   }
   incarnation_ = std::max(log->incarnation, identity.incarnation).Next();
   incarnation_.value += options_.incarnation_leap;
-  for (auto& [id, group] : groups_) group.last_seq = PersistSeq();
   RETURN_IF_ERROR(WriteNow(TakeFirst()));
   return WriteIdentityNow(disk);
 }
@@ -371,23 +389,80 @@ void LogImpl::Submit(GroupId group, consensus::WriteBatch batch, std::function<v
   } else {
     AppendBatch(group, incarnation_, batch, &write.buffer);
   }
-  state_.queued_bytes += write.buffer.size() - offset;
+  Life& life = LifeOf(group);
+  CHECK(batch.seq > life.last_seq) << "batch " << batch.seq.value << " after " << life.last_seq.value;
+  life.last_seq = batch.seq;
+  const bool sync = batch.sync;
+  Enqueue({group, std::move(batch), offset, std::move(done), life.number}, sync);
+}
+
+void LogImpl::Enqueue(Write::Member member, bool sync) {
+  Write& write = queue_.back();
+  state_.queued_bytes += write.buffer.size() - member.offset;
   CHECK(state_.queued_bytes < kWriteBytesMax) << state_.queued_bytes << " bytes wait for the disk";
-  GroupLog& log = groups_[group];
-  CHECK(batch.seq > log.last_seq) << "batch " << batch.seq.value << " after " << log.last_seq.value;
-  log.last_seq = batch.seq;
-  write.wants_sync = write.wants_sync || batch.sync;
-  write.members.push_back({group, std::move(batch), std::nullopt, offset, std::move(done)});
+  write.wants_sync = write.wants_sync || sync;
+  write.members.push_back(std::move(member));
   MaybeStart();
+}
+
+LogImpl::Life& LogImpl::LifeOf(GroupId group) {
+  Life& life = lives_[group];
+  if (life.number == 0) life.number = ++lives_begun_;
+  return life;
+}
+
+bool LogImpl::Lives(GroupId group, std::uint64_t life) const {
+  const auto found = lives_.find(group);
+  return life == 0 || (found != lives_.end() && found->second.number == life);
+}
+
+void LogImpl::Begin(GroupId group, Bytes spec, std::function<void()> done) {
+  CHECK(!state_.closed) << "a group begins after Close";
+  if (state_.failed) return;
+  Writer& buffer = Tail().buffer;
+  const auto offset = static_cast<std::uint32_t>(buffer.size());
+  Begins begins{group, std::move(spec)};
+  AppendBegins(begins, &buffer);
+  Enqueue({group, std::move(begins), offset, std::move(done)}, /*sync=*/true);
+}
+
+void LogImpl::End(GroupId group, std::function<void()> done) {
+  CHECK(!state_.closed) << "a group ends after Close";
+  if (state_.failed) return;
+  lives_.erase(group);
+  Writer& buffer = Tail().buffer;
+  const auto offset = static_cast<std::uint32_t>(buffer.size());
+  AppendGone(group, &buffer);
+  Enqueue({group, Write::Gone{}, offset, std::move(done)}, /*sync=*/true);
+}
+
+std::map<GroupId, Bytes> LogImpl::groups() const {
+  std::map<GroupId, Bytes> begun;
+  for (const auto& [id, group] : groups_) {
+    if (group.spec) begun.emplace(id, *group.spec);
+  }
+  return begun;
+}
+
+std::vector<GroupId> LogImpl::Laggards() const {
+  const SegmentNumber old = std::max(segments_.current(), kLagging) - kLagging;
+  std::vector<GroupId> laggards = held_.UpTo(old);
+  std::erase_if(laggards, [&](GroupId id) {
+    const GroupLog& group = groups_.at(id);
+    const SegmentNumber needed = group.index.oldest_needed();
+    return !group.spec && (needed == 0 || needed > old);
+  });
+  return laggards;
 }
 
 void LogImpl::Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) {
   CHECK(!state_.closed) << "a release after Close";
-  if (state_.failed) return;
+  if (state_.failed || !lives_.contains(group)) return;
   GroupLog& log = groups_[group];
   state_.released = state_.look = true;
   log.keep_from = std::max(log.keep_from, std::min(keep_from, meta.last.Next()));
   log.index.DropBefore(std::min(log.keep_from, log.snapshot.last.Next()));
+  NoteHeld(group, log.index);
   if (meta.last <= log.snapshot.last) {
     if (!state_.writing) LookForRemoval();
     return;
@@ -396,10 +471,9 @@ void LogImpl::Release(GroupId group, const consensus::SnapshotMeta& meta, LogInd
   if (QUORATE_BUG(wal_released_above_flushed)) released.last = std::max(released.last, log.last);
   Write& write = Tail();
   const auto offset = static_cast<std::uint32_t>(write.buffer.size());
-  AppendRelease({group, incarnation_, released}, &write.buffer);
-  state_.queued_bytes += write.buffer.size() - offset;
-  write.members.push_back({group, {}, std::move(released), offset, nullptr});
-  MaybeStart();
+  wal::Release release{group, incarnation_, std::move(released)};
+  AppendRelease(release, &write.buffer);
+  Enqueue({group, std::move(release), offset, nullptr}, /*sync=*/false);
 }
 
 void LogImpl::MaybeStart() {
@@ -432,7 +506,9 @@ void LogImpl::MaybeStart() {
 Result<LogImpl::Room> LogImpl::MakeRoom(const Write& write) {
   for (;;) {
     if (segments_.at_start()) {
-      const std::uint64_t bytes = write.size() + StatesBytesMax() + kWriteHeaderBytes;
+      // However many groups there are, their states leave room for more than one write.
+      const std::uint64_t bytes =
+          StatesBytesMax() + std::max(write.size() + kWriteHeaderBytes, options_.segment_bytes / 2);
       if (!segments_.Fits(bytes)) RETURN_IF_ERROR(segments_.Extend(bytes));
       return Room::kHere;
     }
@@ -455,6 +531,7 @@ std::uint64_t LogImpl::StatesBytesMax() const {
   std::uint64_t bytes = 0;
   for (const auto& [id, group] : groups_) {
     const consensus::Membership& members = group.snapshot.members;
+    if (group.spec) bytes += kEach + group.spec->size();
     bytes += kEach + (group.hard_state ? group.hard_state->size() : 0) +
              kReplica * (members.voters.size() + members.outgoing.size() + members.learners.size());
   }
@@ -466,14 +543,15 @@ std::uint64_t LogImpl::StatesBytesMax() const {
 SegmentNumber LogImpl::OldestNeeded() const {
   const SegmentNumber current = segments_.current();
   const SegmentNumber durable = segments_.at_start() && current > 1 ? current - 1 : current;
-  return std::min(durable, state_.needed);
+  return std::min(durable, needed_.oldest());
 }
 
 // Copies of entries that still stand where they were read. Whatever was written since is in the index.
 void LogImpl::AddRewritten(Write* write) {
   std::map<GroupId, Rewritten> records;
   for (Rewriter::Copy& copy : rewriter_.Take()) {
-    const GroupLog& group = groups_[copy.group];
+    if (!groups_.contains(copy.group)) continue;
+    const GroupLog& group = groups_.at(copy.group);
     const auto slot = group.index.From(copy.entry.index);
     if (slot == group.index.end() || slot->index != copy.entry.index || slot->place != copy.place) continue;
     Rewritten& record = records[copy.group];
@@ -500,6 +578,7 @@ std::string LogImpl::Assemble(Write* write) {
       if (QUORATE_BUG(wal_hard_state_lost_at_rotation)) state.hard_state.reset();
       if (QUORATE_BUG(wal_release_forgets_hard_state) && group.snapshot.last) state.hard_state.reset();
       AppendGroupState(state, &front);
+      if (group.spec) AppendBegins({id, *group.spec}, &front);
     }
   }
   const auto head_at = static_cast<std::uint32_t>(front.size());
@@ -586,7 +665,7 @@ void LogImpl::OnWritten(Status status) {
   MaybeStart();  // the disk works while the callbacks run
   const std::weak_ptr<bool> alive = alive_;
   for (const Write::Member& member : written.members) {
-    if (member.done) member.done();
+    if (member.done && Lives(member.group, member.life)) member.done();
     if (alive.expired()) return;
   }
   for (const Write::Load& load : written.loads) {
@@ -598,35 +677,43 @@ void LogImpl::OnWritten(Status status) {
 
 void LogImpl::Apply(const Write& write) {
   for (const Write::Moved& moved : write.moved) {
-    groups_[moved.group].index.Put(moved.index, {segments_.current(), moved.offset}, moved.bytes);
+    EntryIndex& index = groups_.at(moved.group).index;
+    index.Put(moved.index, {segments_.current(), moved.offset}, moved.bytes);
+    NoteHeld(moved.group, index);
     ++stats_.rewritten;
+    state_.look = true;
   }
   for (const Write::Member& member : write.members) {
-    if (member.release) {
-      ApplyRelease(member);
+    if (std::holds_alternative<Write::Gone>(member.what)) {
+      groups_.erase(member.group);
+      NoteHeld(member.group, {});
+      state_.released = state_.look = true;
+      continue;
+    }
+    GroupLog& group = groups_[member.group];
+    if (const auto* batch = std::get_if<consensus::WriteBatch>(&member.what)) {
+      ApplyBatch(group, *batch, member.offset);
+    } else if (const auto* release = std::get_if<wal::Release>(&member.what)) {
+      ApplyRelease(group, release->snapshot);
     } else {
-      ApplyBatch(member);
-      ++stats_.batches;
+      group.spec = std::get<Begins>(member.what).spec;
     }
-  }
-  if (!write.moved.empty()) state_.look = true;
-  if (!state_.look) return;
-  state_.needed = kNoSegment;
-  for (const auto& [id, group] : groups_) {
-    if (const SegmentNumber needed = group.index.oldest_needed(); needed != 0) {
-      state_.needed = std::min(state_.needed, needed);
-    }
+    NoteHeld(member.group, group.index);
   }
 }
 
-void LogImpl::ApplyBatch(const Write::Member& member) {
-  GroupLog& group = groups_[member.group];
-  if (member.batch.hard_state) group.hard_state = member.batch.hard_state;
-  for (const consensus::LogOp& op : member.batch.ops) {
+void LogImpl::NoteHeld(GroupId group, const EntryIndex& index) {
+  held_.Note(group, index.oldest());
+  needed_.Note(group, index.oldest_needed());
+}
+
+void LogImpl::ApplyBatch(GroupLog& group, const consensus::WriteBatch& batch, std::uint32_t offset) {
+  ++stats_.batches;
+  if (batch.hard_state) group.hard_state = batch.hard_state;
+  for (const consensus::LogOp& op : batch.ops) {
     if (const auto* put = std::get_if<consensus::PutEntry>(&op)) {
       if (!group.NotePut(put->entry.index)) continue;
-      group.index.Put(put->entry.index, {segments_.current(), member.offset}, EntryBytes(put->entry));
-      state_.needed = std::min(state_.needed, segments_.current());
+      group.index.Put(put->entry.index, {segments_.current(), offset}, EntryBytes(put->entry));
     } else if (const auto* truncate = std::get_if<consensus::TruncateAfter>(&op)) {
       group.NoteTruncation(truncate->last_kept);
       group.index.TruncateAfter(truncate->last_kept);
@@ -640,9 +727,8 @@ void LogImpl::ApplyBatch(const Write::Member& member) {
   }
 }
 
-void LogImpl::ApplyRelease(const Write::Member& member) {
-  GroupLog& group = groups_[member.group];
-  if (!group.NoteRelease(*member.release)) return;
+void LogImpl::ApplyRelease(GroupLog& group, const consensus::SnapshotMeta& meta) {
+  if (!group.NoteRelease(meta)) return;
   group.index.Release(group.snapshot.last);
   group.index.DropBefore(std::min(group.keep_from, group.snapshot.last.Next()));
   state_.look = true;
@@ -654,10 +740,7 @@ void LogImpl::ApplyRelease(const Write::Member& member) {
 void LogImpl::LookForRemoval() {
   state_.look = false;
   if (!state_.released || state_.failed || state_.closed || segments_.removing()) return;
-  SegmentNumber limit = state_.announced;
-  for (const auto& [id, group] : groups_) {
-    if (const SegmentNumber oldest = group.index.oldest(); oldest != 0) limit = std::min(limit, oldest);
-  }
+  const SegmentNumber limit = std::min(state_.announced, held_.oldest());
   if (segments_.oldest() < limit) {
     segments_.RemoveBelow(limit, Guard([this](const Status& status) {
                             if (!status.ok()) {
@@ -669,7 +752,7 @@ void LogImpl::LookForRemoval() {
   }
   if (state_.low) return;
   rewriter_.Consider(
-      groups_, segments_.current(), [this](SegmentNumber segment) { return segments_.PathOf(segment); },
+      groups_, held_, segments_.current(), [this](SegmentNumber segment) { return segments_.PathOf(segment); },
       Guard([this] { MaybeStart(); }));
 }
 
@@ -780,7 +863,7 @@ void LogImpl::OnTimer() {
 
 void LogImpl::Load(GroupId group, consensus::LoadLog wanted, LoadDone done) {
   if (state_.failed) return;
-  Write::Load load{group, wanted, std::move(done)};
+  Write::Load load{group, wanted, std::move(done), LifeOf(group).number};
   if (Write& last = queue_.back(); !last.members.empty()) {
     last.wants_sync = true;
     last.loads.push_back(std::move(load));
@@ -795,6 +878,7 @@ void LogImpl::Load(GroupId group, consensus::LoadLog wanted, LoadDone done) {
 }
 
 void LogImpl::Answer(const Write::Load& load) {
+  if (!Lives(load.group, load.life)) return;
   Result<std::vector<consensus::Entry>> entries = Read(load.group, load.wanted);
   if (!entries.ok()) {
     Fail(entries.status());
@@ -821,6 +905,7 @@ Result<std::vector<consensus::Entry>> LogImpl::Read(GroupId group, const consens
       Result<std::map<LogIndex, consensus::Entry>> read = reader.Read(slot->place);
       if (read.status().code() == StatusCode::kDataLoss) {
         RETURN_IF_ERROR(OnUnreadable(found->second, *slot));
+        NoteHeld(group, index);
         return entries;
       }
       if (!read.ok()) return read.status();

@@ -31,6 +31,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -95,6 +96,18 @@ class Log {
   virtual std::uint64_t position() const = 0;
   // What recovery found for a group (empty for a new one); moves it out.
   virtual consensus::Recovered TakeRecovered(GroupId group) = 0;
+
+  // Says that this node has the group, with bytes of the caller's; `done` when that is durable. Group 1 needs none. For
+  // a group that has begun, the bytes are replaced.
+  virtual void Begin(GroupId group, Bytes spec, std::function<void()> done) = 0;
+  // Nothing of the group is kept, and callbacks of its earlier batches and loads are not called any more; `done` when
+  // that is durable. The id may begin again at once, and is empty when that is done.
+  virtual void End(GroupId group, std::function<void()> done) = 0;
+  virtual std::map<GroupId, Bytes> groups() const = 0;  // durably begun and not ended
+  // Whose unreleased entries keep old segments alive, the oldest first: they are to be flushed and released. Of groups
+  // that have begun, what is kept for followers counts too: a thousand of them would keep the log for ever.
+  virtual std::vector<GroupId> Laggards() const = 0;
+  virtual std::uint64_t queued_bytes() const = 0;  // that wait for the disk, of all groups
 
   // Makes a batch durable, then calls `done` (batch.sync = false: may wait for the next batch that syncs).
   virtual void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) = 0;

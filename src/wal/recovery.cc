@@ -157,7 +157,7 @@ Status Recovery::Accept(const SegmentContent& segment, std::uint32_t offset, con
 
 Status Recovery::Replay(const SegmentContent& segment, std::uint32_t offset, const Record& record) {
   const bool known = record.type >= static_cast<std::uint8_t>(RecordType::kBatch) &&
-                     record.type <= static_cast<std::uint8_t>(RecordType::kRewritten);
+                     record.type <= static_cast<std::uint8_t>(RecordType::kGone);
   if (record.version != kFormatVersion || !known) {
     return {StatusCode::kUnimplemented, segment.path + ": offset " + std::to_string(offset) + ": a record of version " +
                                             std::to_string(record.version) + " and type " +
@@ -185,6 +185,18 @@ Status Recovery::Replay(const SegmentContent& segment, std::uint32_t offset, con
       std::optional<Rewritten> rewritten = DecodeRewritten(body);
       if (!rewritten) return undecodable;
       ReplayRewritten(segment, offset, std::move(*rewritten));
+      return Status::Ok();
+    }
+    case RecordType::kBegins: {
+      std::optional<Begins> begins = DecodeBegins(body);
+      if (!begins) return undecodable;
+      groups_[begins->group].log.spec = std::move(begins->spec);
+      return Status::Ok();
+    }
+    case RecordType::kGone: {
+      const std::optional<GroupId> gone = DecodeGone(body);
+      if (!gone) return undecodable;
+      groups_.erase(*gone);
       return Status::Ok();
     }
   }

@@ -19,11 +19,12 @@ struct Rewriter::Victims {
   std::vector<Copy> copies;
 };
 
-bool Rewriter::Worth(const std::map<GroupId, GroupLog>& groups, SegmentNumber segment, SegmentNumber current) const {
-  if (segment == unreadable_ || segment + kBehind > current) return false;
+bool Rewriter::Worth(const std::map<GroupId, GroupLog>& groups, const std::vector<GroupId>& holding,
+                     SegmentNumber segment, SegmentNumber current) const {
   const std::uint64_t span = std::uint64_t{current - segment} * segment_bytes_;
   std::uint64_t bytes = 0;
-  for (const auto& [id, group] : groups) {
+  for (const GroupId id : holding) {
+    const GroupLog& group = groups.at(id);
     const std::uint64_t here = group.index.BytesIn(segment);
     bytes += here;
     // A busy group's releases pass over the segment soon, or its followers' entries fill what is behind it as well.
@@ -32,20 +33,19 @@ bool Rewriter::Worth(const std::map<GroupId, GroupLog>& groups, SegmentNumber se
   return bytes <= segment_bytes_ / kThinFraction;
 }
 
-void Rewriter::Consider(const std::map<GroupId, GroupLog>& groups, SegmentNumber current,
+void Rewriter::Consider(const std::map<GroupId, GroupLog>& groups, const Holders& holders, SegmentNumber current,
                         const std::function<std::string(SegmentNumber)>& path_of, std::function<void()> ready) {
   if (reading_ || staged()) return;
-  SegmentNumber oldest = current;
-  for (const auto& [id, group] : groups) {
-    if (const SegmentNumber segment = group.index.oldest(); segment != 0) oldest = std::min(oldest, segment);
-  }
-  if (!Worth(groups, oldest, current)) return;
+  const SegmentNumber oldest = std::min(current, holders.oldest());
+  if (oldest == unreadable_ || oldest + kBehind > current) return;
+  const std::vector<GroupId> holding = holders.UpTo(oldest);
+  if (!Worth(groups, holding, oldest, current)) return;
   const auto victims = std::make_shared<Victims>();
   victims->path = path_of(oldest);
   std::uint64_t bytes = 0;
-  for (const auto& [id, group] : groups) {
+  for (const GroupId id : holding) {
+    const GroupLog& group = groups.at(id);
     std::uint64_t left = group.index.EntriesIn(oldest);
-    if (left == 0) continue;
     const std::uint64_t each = group.index.BytesIn(oldest) / left;
     for (auto slot = group.index.begin(); left > 0 && bytes < kStretchBytes; ++slot) {
       if (slot->place.segment != oldest) continue;

@@ -16,6 +16,7 @@
 
 #include "env/disk.h"
 #include "wal/group_log.h"
+#include "wal/holders.h"
 #include "wal/segment_scan.h"
 
 namespace quorate::wal {
@@ -32,14 +33,15 @@ class Rewriter {
 
   // Reads the next stretch to rewrite if there is one, then calls `ready` when it is staged. Nothing while one is under
   // way or staged.
-  void Consider(const std::map<GroupId, GroupLog>& groups, SegmentNumber current,
+  void Consider(const std::map<GroupId, GroupLog>& groups, const Holders& holders, SegmentNumber current,
                 const std::function<std::string(SegmentNumber)>& path_of, std::function<void()> ready);
   bool staged() const { return !staged_.empty(); }
   std::vector<Copy> Take() { return std::exchange(staged_, {}); }
 
  private:
   struct Victims;
-  bool Worth(const std::map<GroupId, GroupLog>& groups, SegmentNumber segment, SegmentNumber current) const;
+  bool Worth(const std::map<GroupId, GroupLog>& groups, const std::vector<GroupId>& holding, SegmentNumber segment,
+             SegmentNumber current) const;
 
   env::Disk& disk_;
   std::uint64_t segment_bytes_;
