@@ -27,13 +27,13 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
         alive_(std::make_shared<const bool>(true)),
         sender_(options.sender, executor, clock, *this),
         receiver_(ReceiverOptions(options), disk, executor, clock, *this) {
-    for (const std::uint64_t id : ListSnapshots(disk_)) {
-      const Result<SnapshotHeader> header = ReadSnapshotHeader(disk_, SnapshotPath(id));
+    for (const std::uint64_t id : ListSnapshots(disk_, maker_.group)) {
+      const Result<SnapshotHeader> header = ReadSnapshotHeader(disk_, SnapshotPath(id, maker_.group));
       const Status good = header.ok() ? Check(*header) : header.status();
       if (good.ok()) {
         files_[id] = header->meta;
       } else {
-        LogWarn(SnapshotPath(id) + " is ignored: " + good.message());
+        LogWarn(SnapshotPath(id, maker_.group) + " is ignored: " + good.message());
       }
     }
   }
@@ -154,10 +154,10 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   void OnLoaded(std::uint64_t id, const Status& status) {
     if (status.code() != StatusCode::kDataLoss && status.code() != StatusCode::kNotFound) return;
     files_.erase(id);
-    if (disk_.Exists(SnapshotPath(id))) Remove(id);
+    if (disk_.Exists(SnapshotPath(id, maker_.group))) Remove(id);
   }
   bool Remove(std::uint64_t id) {
-    Status removed = RemoveSnapshotFile(disk_, SnapshotPath(id));
+    Status removed = RemoveSnapshotFile(disk_, SnapshotPath(id, maker_.group));
     if (removed.ok()) removed = disk_.SyncDirectory(kSnapshotDirectory);
     if (!removed.ok()) LogWarn("a snapshot that is not needed any more stays: " + removed.message());
     return removed.ok();

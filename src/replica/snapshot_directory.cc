@@ -19,15 +19,25 @@ constexpr std::uint64_t kLargeBytes = 32 << 20;
 constexpr std::uint64_t kReadBytes = 256 << 10;
 constexpr std::uint64_t kHeaderReadBytes = 64 << 10;
 
-std::string Path(std::uint64_t id, std::string_view suffix) {
+std::string SixteenDigits(std::uint64_t id) {
   char digits[17] = {};
   const auto end = std::to_chars(digits, digits + 16, id, 16).ptr;
   const std::string_view text(digits, static_cast<std::size_t>(end - digits));
-  return std::string(kSnapshotDirectory) + "/" + std::string(16 - text.size(), '0') + std::string(text) +
-         std::string(suffix);
+  return std::string(16 - text.size(), '0') + std::string(text);
 }
 
-std::optional<std::uint64_t> ParseName(std::string_view name, std::string_view suffix) {
+std::string NamePrefix(GroupId group) {
+  return group.value > 1 ? SixteenDigits(group.value) + "-" : "";
+}
+
+std::string Path(GroupId group, std::uint64_t id, std::string_view suffix) {
+  return std::string(kSnapshotDirectory) + "/" + NamePrefix(group) + SixteenDigits(id) + std::string(suffix);
+}
+
+std::optional<std::uint64_t> ParseName(GroupId group, std::string_view name, std::string_view suffix) {
+  const std::string prefix = NamePrefix(group);
+  if (!name.starts_with(prefix)) return std::nullopt;
+  name.remove_prefix(prefix.size());
   if (name.size() != 16 + suffix.size() || !name.ends_with(suffix)) return std::nullopt;
   std::uint64_t id = 0;
   const auto [end, error] = std::from_chars(name.data(), name.data() + 16, id, 16);
@@ -42,7 +52,7 @@ class Load final : public SnapshotLoad {
        std::function<void(Result<SnapshotHeader>)> done)
       : disk_(disk),
         executor_(executor),
-        id_(id),
+        path_(SnapshotPath(id, expected.group.value_or(GroupId(1)))),
         machine_(machine),
         done_(std::move(done)),
         reader_(expected),
@@ -70,7 +80,7 @@ class Load final : public SnapshotLoad {
   }
 
   Status Open() {
-    Result<std::unique_ptr<env::File>> file = disk_.Open(SnapshotPath(id_));
+    Result<std::unique_ptr<env::File>> file = disk_.Open(path_);
     if (!file.ok()) return file.status();
     file_ = *std::move(file);
     const Result<std::uint64_t> size = file_->Size();
@@ -101,9 +111,9 @@ class Load final : public SnapshotLoad {
     if (reader_.offset() == size_) return reader_.Finish();
     const Result<std::string> piece = file_->Read(reader_.offset(), std::min(kReadBytes, size_ - reader_.offset()));
     if (!piece.ok()) return piece.status();
-    if (piece->empty()) return Status::DataLoss(SnapshotPath(id_) + " has become shorter");
+    if (piece->empty()) return Status::DataLoss(path_ + " has become shorter");
     const Status added = reader_.Add(*piece);
-    return added.ok() ? added : Status(added.code(), SnapshotPath(id_) + ": " + added.message());
+    return added.ok() ? added : Status(added.code(), path_ + ": " + added.message());
   }
 
   void End(const Status& status) {
@@ -118,7 +128,7 @@ class Load final : public SnapshotLoad {
 
   env::Disk& disk_;
   env::Executor& executor_;
-  const std::uint64_t id_;
+  const std::string path_;
   StateMachine& machine_;
   std::function<void(Result<SnapshotHeader>)> done_;
   SnapshotReader reader_;
@@ -130,19 +140,19 @@ class Load final : public SnapshotLoad {
 
 }  // namespace
 
-std::string SnapshotPath(std::uint64_t id) {
-  return Path(id, kWholeSuffix);
+std::string SnapshotPath(std::uint64_t id, GroupId group) {
+  return Path(group, id, kWholeSuffix);
 }
-std::string SnapshotPartPath(std::uint64_t id) {
-  return Path(id, kPartSuffix);
+std::string SnapshotPartPath(std::uint64_t id, GroupId group) {
+  return Path(group, id, kPartSuffix);
 }
 
-std::vector<std::uint64_t> ListSnapshots(const env::Disk& disk) {
+std::vector<std::uint64_t> ListSnapshots(const env::Disk& disk, GroupId group) {
   std::vector<std::uint64_t> ids;
   const Result<std::vector<std::string>> names = disk.List(kSnapshotDirectory);
   if (!names.ok()) return ids;
   for (const std::string& name : *names) {
-    if (const std::optional<std::uint64_t> id = ParseName(name, kWholeSuffix)) ids.push_back(*id);
+    if (const std::optional<std::uint64_t> id = ParseName(group, name, kWholeSuffix)) ids.push_back(*id);
   }
   return ids;
 }
@@ -152,7 +162,7 @@ Status PrepareSnapshotDirectory(env::Disk& disk) {
   const Result<std::vector<std::string>> names = disk.List(kSnapshotDirectory);
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {
-    if (!ParseName(name, kPartSuffix) && !name.ends_with(kGoneSuffix)) continue;
+    if (!name.ends_with(kPartSuffix) && !name.ends_with(kGoneSuffix)) continue;
     RETURN_IF_ERROR(disk.Remove(std::string(kSnapshotDirectory) + "/" + name));
   }
   return disk.SyncDirectory("");
@@ -172,6 +182,17 @@ Status RemoveSnapshotFile(env::Disk& disk, const std::string& path) {
                       if (!removed.ok()) LogWarn("a snapshot that is not needed any more stays: " + removed.message());
                     });
   return Status::Ok();
+}
+
+void RemoveSnapshots(env::Disk& disk, GroupId group) {
+  const Result<std::vector<std::string>> names = disk.List(kSnapshotDirectory);
+  if (!names.ok()) return;
+  for (const std::string& name : *names) {
+    if (!ParseName(group, name, kWholeSuffix) && !ParseName(group, name, kPartSuffix)) continue;
+    Status removed = RemoveSnapshotFile(disk, std::string(kSnapshotDirectory) + "/" + name);
+    if (removed.ok()) removed = disk.SyncDirectory(kSnapshotDirectory);
+    if (!removed.ok()) LogWarn("a snapshot that is not needed any more stays: " + removed.message());
+  }
 }
 
 Status RemoveSnapshotsExcept(env::Disk& disk, std::uint64_t keep) {

@@ -1,6 +1,6 @@
 // Where a member keeps snapshots that it received: snapshots/<id>.snap below the data directory, whole and verified
-// under that name; <id>.part while one arrives; <name>.gone while a large one goes. Called by the receiver, by Group
-// and by server/. Blocking, small calls; the thread rule is the disk's.
+// under that name; <id>.part while one arrives; <name>.gone while a large one goes. The names of all groups but 1 begin
+// with <group>-. Called by the receiver, by Group and by server/. Blocking, small calls; the thread rule is the disk's.
 #pragma once
 
 #include <cstdint>
@@ -19,14 +19,16 @@ namespace quorate::replica {
 
 inline constexpr char kSnapshotDirectory[] = "snapshots";
 
-std::string SnapshotPath(std::uint64_t id);
-std::string SnapshotPartPath(std::uint64_t id);
+std::string SnapshotPath(std::uint64_t id, GroupId group = GroupId(1));
+std::string SnapshotPartPath(std::uint64_t id, GroupId group = GroupId(1));
 
 // The ids of the whole ones, ascending; none when there is no directory.
-std::vector<std::uint64_t> ListSnapshots(const env::Disk& disk);
+std::vector<std::uint64_t> ListSnapshots(const env::Disk& disk, GroupId group = GroupId(1));
 // Makes the directory and removes what a crash left half received or half removed.
 Status PrepareSnapshotDirectory(env::Disk& disk);
-// Removes all whole ones but `keep` (0 = all).
+// Removes those of a group that has left the node, whole or not. What stays is said in the log.
+void RemoveSnapshots(env::Disk& disk, GroupId group);
+// Removes all whole ones of group 1 but `keep` (0 = all).
 Status RemoveSnapshotsExcept(env::Disk& disk, std::uint64_t keep);
 // Removes a whole one or a part. A large file loses its name at once and its bytes in the background: the operating
 // system takes half a millisecond for each megabyte, which a loop does not have.

@@ -103,7 +103,7 @@ void SnapshotReceiver::OnMessage(ReplicaId from, const SnapshotOffer& message) {
 Status SnapshotReceiver::Open(ReplicaId from, const SnapshotOffer& offer) {
   Drop();
   incoming_ = std::make_unique<Incoming>(from, offer, SnapshotExpectation{options_.cluster, options_.group});
-  const std::string path = SnapshotPartPath(offer.meta.id);
+  const std::string path = SnapshotPartPath(offer.meta.id, options_.group);
   RETURN_IF_ERROR(RemoveIfThere(disk_, path));
   Result<std::unique_ptr<env::File>> file = disk_.Create(path);
   if (!file.ok()) return file.status();
@@ -188,7 +188,7 @@ void SnapshotReceiver::Complete() {
   Incoming& incoming = *incoming_;
   incoming.file = nullptr;
   const std::uint64_t id = incoming.offer.meta.id;
-  Status named = disk_.Rename(SnapshotPartPath(id), SnapshotPath(id));
+  Status named = disk_.Rename(SnapshotPartPath(id, options_.group), SnapshotPath(id, options_.group));
   if (named.ok()) named = disk_.SyncDirectory(kSnapshotDirectory);
   if (!named.ok()) return Fail(named);
   incoming.complete = true;
@@ -219,7 +219,7 @@ void SnapshotReceiver::Drop() {
   const std::uint64_t id = incoming_->offer.meta.id;
   incoming_ = nullptr;
   if (complete) return;
-  const Status removed = RemoveIfThere(disk_, SnapshotPartPath(id));
+  const Status removed = RemoveIfThere(disk_, SnapshotPartPath(id, options_.group));
   if (!removed.ok()) LogWarn(removed.message());
 }
 

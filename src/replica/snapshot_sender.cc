@@ -283,12 +283,12 @@ bool SnapshotSender::TakeTokens(std::uint64_t bytes) {
   // A tenth of a second's worth may come at once: ticks are coarse.
   const std::uint64_t burst = std::max(options_.rate_bytes / 10, options_.frame_bytes);
   const std::uint64_t now = clock_.MonotonicNs();
-  const std::uint64_t passed = std::min(now - bucket_.filled_at_ns, kNsPerSecond);
+  const std::uint64_t passed = std::min(now - bucket_->filled_at_ns, kNsPerSecond);
   // Kept in units of bytes per billionth of a second, so that nothing is lost between two ticks.
-  bucket_.available = std::min(bucket_.available + passed * options_.rate_bytes, burst * kNsPerSecond);
-  bucket_.filled_at_ns = now;
-  if (bucket_.available < bytes * kNsPerSecond) return false;
-  bucket_.available -= bytes * kNsPerSecond;
+  bucket_->available = std::min(bucket_->available + passed * options_.rate_bytes, burst * kNsPerSecond);
+  bucket_->filled_at_ns = now;
+  if (bucket_->available < bytes * kNsPerSecond) return false;
+  bucket_->available -= bytes * kNsPerSecond;
   return true;
 }
 

@@ -32,6 +32,12 @@
 
 namespace quorate::replica {
 
+// What is left of a rate.
+struct SnapshotAllowance {
+  std::uint64_t available = 0;
+  std::uint64_t filled_at_ns = 0;
+};
+
 struct SnapshotSenderOptions {
   std::uint64_t rate_bytes = 0;            // a second, to all members together; 0 = no limit
   std::uint64_t window_bytes = 512 << 10;  // sent and not yet said to be kept, for each member
@@ -41,6 +47,7 @@ struct SnapshotSenderOptions {
   std::uint64_t stall_ns = 30'000'000'000;     // without a word from the receiver: given up
   std::uint64_t install_ns = 120'000'000'000;  // a member that was sent all is given this long to install it
   std::size_t sources_max = 4;
+  std::shared_ptr<SnapshotAllowance> allowance = nullptr;  // the senders that share one share the rate; null: its own
 };
 
 class SnapshotSenderHost {
@@ -118,10 +125,8 @@ class SnapshotSender {
   std::map<ReplicaId, std::uint64_t> last_source_;            // what each member has begun to receive
   std::map<ReplicaId, Installation> installations_;
   SnapshotSenderStatus status_;
-  struct {
-    std::uint64_t available = 0;
-    std::uint64_t filled_at_ns = 0;
-  } bucket_;
+  const std::shared_ptr<SnapshotAllowance> bucket_ =
+      options_.allowance ? options_.allowance : std::make_shared<SnapshotAllowance>();
   std::uint64_t turn_ = 0;
   std::uint64_t numbers_ = 0;  // of transfers
   env::TimerId timer_ = 0;
