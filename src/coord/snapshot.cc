@@ -60,6 +60,9 @@ ImageSource::ImageSource(store::Engine& engine, store::Image image, Revision rev
 
 void ImageSource::Read(std::uint8_t table, std::string key, std::size_t bytes_max,
                        std::function<void(Result<std::vector<SnapshotRow>>)> done) {
+  if (engine_lives_.expired()) {
+    return executor_.Post([done = std::move(done)] { done(Status::Unavailable("the space has left this node")); });
+  }
   auto rows = std::make_shared<std::vector<SnapshotRow>>();
   engine_.Read(
       reader_->image().view,

@@ -31,6 +31,8 @@ class ImageSource final : public replica::SnapshotSource {
 
  private:
   store::Engine& engine_;
+  const std::weak_ptr<const bool> engine_lives_ = engine_.life();  // a download may outlast its group
+  env::Executor& executor_ = engine_.executor();
   std::shared_ptr<store::ImageReader> reader_;
   const Revision revision_;
   const std::uint64_t size_bytes_;

@@ -323,6 +323,7 @@ class Node {
   Status OpenKeyspace() {
     opened_.reset();  // of an attempt that found damage
     engine_.reset();
+    store_.reset();
     store::RocksOptions rocks;
     rocks.directory = config_.data_dir + "/" + Keyspace::kDirectory;
     rocks.cache_bytes = config_.memory_bytes / kEngineCacheShare;
@@ -331,7 +332,10 @@ class Node {
     rocks.log_begins = log_->first(GroupId(1));
     rocks.on_failure = [this](const Status& why) { Fail(why); };
     rocks.on_damage = [this](const Status& why) { Fail(keyspace_->MarkDamaged(why)); };
-    Result<std::unique_ptr<store::RocksEngine>> engine = store::RocksEngine::Open(std::move(rocks), executor_);
+    Result<std::unique_ptr<store::RocksStore>> files = store::RocksStore::Open(std::move(rocks), executor_);
+    if (!files.ok()) return files.status();
+    store_ = *std::move(files);
+    Result<std::unique_ptr<store::Engine>> engine = store_->Open(GroupId(1), log_->first(GroupId(1)));
     if (!engine.ok()) return engine.status();
     engine_ = *std::move(engine);
     coord::MachineOptions options;
@@ -353,6 +357,7 @@ class Node {
     Result<std::unique_ptr<coord::Machine>> machine = OpenMachine(std::move(options));
     if (!machine.ok()) {
       engine_.reset();
+      store_.reset();
       return machine.status();
     }
     opened_ = *std::move(machine);
@@ -417,7 +422,7 @@ class Node {
     options.log_release_step_bytes =
         std::min(options.log_release_step_bytes, config_.log_keep_bytes / kReleaseStepsOfKeeping);
     options.refuse = [this]() -> std::optional<replica::Fate> {
-      return log_->low_on_room() || engine_->out_of_room() ? std::optional(replica::Fate::kNoRoom) : std::nullopt;
+      return log_->low_on_room() || store_->out_of_room() ? std::optional(replica::Fate::kNoRoom) : std::nullopt;
     };
     options.on_removed = [this] {
       const std::vector<ReplicaId> removed = machine().removed_members();
@@ -513,7 +518,7 @@ class Node {
   void TakePulse() {
     pulse_.emplace(health::Pulse::Sources{
         config_, host_->group(), host_->backend(), *transport_, links(), *memory_, *disk_, clock_, *reactors_, meter_,
-        *recovery_, descriptors_.client_connections, [this] { return log_->low_on_room() || engine_->out_of_room(); }});
+        *recovery_, descriptors_.client_connections, [this] { return log_->low_on_room() || store_->out_of_room(); }});
     fronts_.admin.ServeVitals([this] { return health::EncodeVitals(pulse_->All()); });
     fronts_.etcd.ServeVitals([this] { return health::EncodeVitals(pulse_->AllForAnybody()); });
   }
@@ -604,7 +609,8 @@ class Node {
   std::unique_ptr<env::TcpTransport> transport_;
   std::unique_ptr<env::Transport> wrapped_transport_;  // the group's way to it, when there is one
   std::optional<Keyspace> keyspace_;
-  std::unique_ptr<store::RocksEngine> engine_;
+  std::unique_ptr<store::RocksStore> store_;
+  std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
   std::optional<SetBackMembers> set_back_;

@@ -120,6 +120,7 @@ struct EngineBatch {
   std::vector<TableRange> erased;  // removed first; ascending, apart from each other; none holds a key that is written
   // Writes that follow `writes`, made as they are visited, so that the many rows of a batch are not in memory twice.
   std::function<void(const RowVisitor& visit)> more = nullptr;
+  std::uint64_t bytes = 0;  // about how large it is
 
   std::vector<TableWrite> TakeAll() && {
     if (more) {
@@ -145,6 +146,7 @@ class EngineView {
                       const std::function<bool(std::string_view key, std::string_view value)>& visit) const = 0;
 };
 
+// disk_bytes is the group's share; engines of one Store may have the rest in common.
 struct EngineStats {
   std::uint64_t disk_bytes = 0;                // of live files
   std::uint64_t memory_bytes = 0;              // what the engine itself holds in memory
@@ -185,6 +187,24 @@ class Engine {
   // Of a state that covers the log up to `last`. REQUIRES that nothing is written meanwhile, but through the install.
   virtual std::unique_ptr<EngineInstall> BeginInstall(LogIndex last) = 0;
   virtual EngineStats stats() const = 0;
+  // Expires with the engine: for who may outlive it.
+  std::weak_ptr<const bool> life() const { return life_; }
+
+ private:
+  std::shared_ptr<const bool> life_ = std::make_shared<const bool>(true);
+};
+
+// The engines of a node, one for each group. It outlives them. An engine may be destroyed at any moment: none of its
+// completions runs afterwards, and its views may fail.
+class Store {
+ public:
+  virtual ~Store() = default;
+  // Writes nothing. `log_begins`: the group's entries from there on can be had again. REQUIRES that the group has no
+  // engine, and is not being dropped.
+  virtual Result<std::unique_ptr<Engine>> Open(GroupId group, LogIndex log_begins) = 0;
+  // Removes all its rows, durably when `done` says ok; else it is to be tried again. REQUIRES that it has no engine.
+  virtual void Drop(GroupId group, std::function<void(Status)> done) = 0;
+  virtual std::vector<GroupId> groups() const = 0;  // that have rows, ascending
 };
 
 }  // namespace quorate::store

@@ -17,6 +17,8 @@ constexpr std::uint8_t kLocalStateFormat = 1;
 constexpr std::uint8_t kLocalStateOfModels = 2;                              // others than etcd's were compacted, too
 constexpr std::uint64_t kRecordOverheadBytes = sizeof(BufferedRecord) + 64;  // with the record's shared string
 constexpr std::uint64_t kSmallOverheadBytes = 128;                           // of a row
+constexpr std::size_t kSmallPlacesMin = 64;  // doubled as a batch grows: most groups are idle
+constexpr std::size_t kSmallPlacesMax = 1024;
 
 // What kKv holds for a record: mostly the record itself.
 Bytes RowOf(const Bytes& record) {
@@ -96,6 +98,7 @@ std::vector<TableWrite> SealedBatch::SmallOnes() const {
 EngineBatch SealedBatch::Build() const {
   EngineBatch batch;
   batch.applied = applied;
+  batch.bytes = bytes;
   batch.writes = SmallOnes();
   batch.more = [this](const RowVisitor& visit) { VisitRecords(visit); };
   std::vector<std::pair<RecordKey, RecordKey>> runs = dropped_runs;
@@ -127,7 +130,6 @@ Status WriteBuffer::Load() {
 SealedBatch& WriteBuffer::open() {
   if (!open_) {
     open_ = true;
-    last_small_.fill(nullptr);
     batches_.push_back(std::make_shared<SealedBatch>());
     batches_.back()->sequence = ++sequence_;
   }
@@ -145,6 +147,9 @@ void WriteBuffer::Count(std::uint64_t bytes) {
 void WriteBuffer::AddSmall(TableWrite row) {
   SealedBatch& batch = open();
   Count(row.key.size() + (row.value ? row.value->size() : 0) + kSmallOverheadBytes);
+  if (batch.small.size() >= last_small_.size() && last_small_.size() < kSmallPlacesMax) {
+    last_small_.assign(std::max(kSmallPlacesMin, 2 * last_small_.size()), nullptr);
+  }
   TableWrite*& last = last_small_.at(Crc32c(row.key) % last_small_.size());
   if (last != nullptr && last->table == row.table && last->key == row.key) {
     last->value = std::move(row.value);
@@ -203,6 +208,7 @@ void WriteBuffer::Seal() {
   batch.applied = applied_;
   batch.small.push_back({Table::kLocal, std::string(LocalState::kKey), Bytes(local_.Encode())});
   open_ = false;
+  last_small_ = std::vector<TableWrite*>();
   WriteNext();
 }
 
@@ -280,7 +286,7 @@ void WriteBuffer::Resume() {
 }
 
 void WriteBuffer::ForgetOldest() {
-  while (written_ > 0 && total_bytes_ - backlog_bytes_ > options_.recent_bytes) {
+  while (written_ > 0 && (total_bytes_ - backlog_bytes_ > options_.recent_bytes || batches_.front()->records.empty())) {
     const SealedBatch& oldest = *batches_.front();
     total_bytes_ -= oldest.bytes;
     if (!oldest.records.empty()) {

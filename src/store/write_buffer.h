@@ -12,7 +12,6 @@
 //  3. local().hash is the state hash (store/state_hash.h) of the applied state.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -157,7 +156,7 @@ class WriteBuffer {
   std::deque<std::shared_ptr<SealedBatch>> batches_;  // written ones, sealed ones, the open one if any
   std::size_t written_ = 0;                           // how many at the front are in the engine
   bool open_ = false;                                 // whether the last one still takes writes
-  std::array<TableWrite*, 1024> last_small_{};        // rows of the open batch, by the hash of their key
+  std::vector<TableWrite*> last_small_;               // rows of the open batch, by the hash of their key
   enum class Writing : std::uint8_t { kNo, kYes, kStopping, kStopped };
   Writing writing_ = Writing::kNo;
   std::uint64_t sequence_ = 0;  // of the batch begun last

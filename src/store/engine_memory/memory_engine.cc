@@ -82,7 +82,7 @@ MemoryEngine::MemoryEngine(MemoryStorage& storage, env::Executor& executor, Memo
 MemoryEngine::~MemoryEngine() = default;
 
 void MemoryEngine::Later(std::uint64_t delay_ns, std::function<void()> task) {
-  std::function<void()> guarded = [alive = std::weak_ptr<const bool>(alive_), task = std::move(task)] {
+  std::function<void()> guarded = [alive = life(), task = std::move(task)] {
     if (!alive.expired()) task();
   };
   if (delay_ns == 0) {

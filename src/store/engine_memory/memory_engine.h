@@ -68,7 +68,6 @@ class MemoryEngine final : public Engine {
   LogIndex flushed_;
   bool writing_ = false;
   EngineStats stats_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
 }  // namespace quorate::store

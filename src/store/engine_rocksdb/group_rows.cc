@@ -1,5 +1,6 @@
 #include "store/engine_rocksdb/group_rows.h"
 
+#include <memory>
 #include <utility>
 
 #include "base/codec.h"
@@ -67,6 +68,24 @@ Result<GroupPlace> FindGroup(rocksdb::DB& db, GroupId group) {
   RETURN_IF_ERROR(Get64(db, RowKey(RowPrefix(group, place.incarnation), Table::kLocal, kAppliedKey), &applied));
   place.applied = LogIndex(applied);
   return place;
+}
+
+Result<std::vector<std::pair<GroupId, std::uint64_t>>> FindIncarnations(rocksdb::DB& db) {
+  std::vector<std::pair<GroupId, std::uint64_t>> found;
+  rocksdb::ReadOptions options;
+  options.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> at(db.NewIterator(options));
+  (void)TakeFailedRead();
+  for (at->Seek(RowPrefix(GroupId(1), 0)); at->Valid();) {
+    Reader key(std::string_view(at->key().data(), at->key().size()));
+    const GroupId group(key.GetOrdered64());
+    const std::uint64_t incarnation = key.GetOrdered64();
+    if (!key.ok() || incarnation == UINT64_MAX) return Status::DataLoss("keyspace: a row that is no group's");
+    found.emplace_back(group, incarnation);
+    at->Seek(RowPrefix(group, incarnation + 1));
+  }
+  RETURN_IF_ERROR(FromRocks(at->status().ok() ? TakeFailedRead() : at->status()));
+  return found;
 }
 
 }  // namespace quorate::store

@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
@@ -30,8 +32,11 @@ std::string Encode64(std::uint64_t v);  // a number as it stands in such a row
 
 struct GroupPlace {
   std::uint64_t incarnation = 1;
-  LogIndex applied;  // none: it never wrote
+  LogIndex applied;         // none: it never wrote
+  std::uint64_t bytes = 0;  // about, on the disk; FindGroup does not say
 };
 Result<GroupPlace> FindGroup(rocksdb::DB& db, GroupId group);
+// All that have rows, each with its group, ascending.
+Result<std::vector<std::pair<GroupId, std::uint64_t>>> FindIncarnations(rocksdb::DB& db);
 
 }  // namespace quorate::store

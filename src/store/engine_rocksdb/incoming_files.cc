@@ -18,7 +18,7 @@ rocksdb::Slice SliceOf(std::string_view view) {
 
 }  // namespace
 
-IncomingFiles::IncomingFiles(RocksFiles& files, std::string prefix) : files_(files), prefix_(std::move(prefix)) {}
+IncomingFiles::IncomingFiles(RocksFiles& files, bool narrow) : files_(files), narrow_(narrow) {}
 
 IncomingFiles::~IncomingFiles() {
   for (File& file : incoming_) {
@@ -29,8 +29,8 @@ IncomingFiles::~IncomingFiles() {
   }
 }
 
-IncomingFiles::Place IncomingFiles::PlaceOf(Table table, bool gone) {
-  if (table < Table::kKv) return kSmall;
+IncomingFiles::Place IncomingFiles::PlaceOf(Table table, bool gone) const {
+  if (!narrow_ || table < Table::kKv) return kSmall;
   if (table == Table::kKv) return gone ? kRecordsGone : kRecords;
   return gone ? kValuesGone : kValues;
 }
@@ -73,12 +73,12 @@ void IncomingFiles::Erase(const TableRange& range) {
             RowKey(prefix_, range.table, range.end));
 }
 
-void IncomingFiles::AddForeign(std::string_view row, const Bytes& value) {
-  Write(kForeign, row, &value);
+void IncomingFiles::AddForeign(std::string_view row, const Bytes* value) {
+  Write(kForeign, row, value);
 }
 
-void IncomingFiles::EraseForeign(std::string_view begin, std::string_view end) {
-  EraseRows(kForeign, begin, end);
+void IncomingFiles::EraseWhole(std::string_view begin, std::string_view end) {
+  EraseRows(kSmall, begin, end);
 }
 
 Status IncomingFiles::TakeIn() {

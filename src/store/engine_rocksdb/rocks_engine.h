@@ -1,7 +1,6 @@
-// RocksEngine: the Engine on a disk: one group's rows, in a RocksDB that this engine opens for itself. Rows name their
-// group, so others could lie beside them.
+// RocksStore: the Store on a disk: the rows of all groups in one RocksDB. RocksEngine is one group's part of it.
 //
-// Made by server/ and by tests. Thread rule: as Engine's; it has a pool of its own for reading and one thread for
+// Made by server/ and by tests. Thread rule: as Engine's; all engines share a pool for reading and one thread for
 // writing. Elsewhere RocksDB is called for opening, for Pin, and by who reads a view at once.
 //
 // How things lie (docs/disk-format.md): key = group, incarnation (8 bytes each, big-endian), table (1 byte), the
@@ -29,8 +28,8 @@ class Env;
 namespace quorate::store {
 
 struct RocksOptions {
-  std::string directory;  // made if it does not exist; nothing else lies in it
-  GroupId group{1};
+  std::string directory;                 // made if it does not exist; nothing else lies in it
+  GroupId group{1};                      // by which, with log_begins, a state before the last batch is judged
   std::uint64_t cache_bytes = 16 << 20;  // blocks, indexes and filters
   int open_files_max = 512;
   std::size_t read_threads = 2;
@@ -44,11 +43,20 @@ struct RocksOptions {
   std::function<void(const Status&)> on_failure;
 };
 
-class RocksEngine : public Engine {
+class RocksStore : public Store {
  public:
   // Blocks. DATA_LOSS: it is damaged, the directory is to be moved aside. After anything else it is as it was.
-  static Result<std::unique_ptr<RocksEngine>> Open(RocksOptions options, env::Executor& executor);
+  static Result<std::unique_ptr<RocksStore>> Open(RocksOptions options, env::Executor& executor);
+  using Store::Open;
   // Nothing reaches the disk until there is room again.
+  virtual bool out_of_room() const = 0;
+  virtual EngineStats stats() const = 0;  // of all groups
+};
+
+class RocksEngine : public Engine {
+ public:
+  // That of options.group, with a store of its own: for who needs no other. As RocksStore::Open.
+  static Result<std::unique_ptr<RocksEngine>> Open(RocksOptions options, env::Executor& executor);
   virtual bool out_of_room() const = 0;
 };
 

@@ -129,6 +129,7 @@ Status RocksFiles::OpenLastWhole(const RocksOptions& options, const std::string&
     return damaged;
   }
   RETURN_IF_ERROR(FromRocks(Try(last_whole)));
+  set_back_ = true;
   LogWarn(directory_ + " did not open: " + why + ". It is whole up to entry " + std::to_string(found->applied.value) +
           ", and the log has what follows");
   return {};
@@ -157,7 +158,8 @@ Status RocksFiles::CheckFormat() {
   const rocksdb::Status status = db_->Get({}, RowKey(prefix, Table::kLocal, kFormatKey), &format);
   if (status.IsNotFound()) {
     const Bytes first(std::string(1, kFormat));
-    IncomingFiles incoming(*this, prefix);
+    IncomingFiles incoming(*this, /*narrow=*/true);
+    incoming.TurnTo(prefix);
     incoming.Add(Table::kLocal, kFormatKey, &first);
     return incoming.TakeIn();
   }
@@ -188,9 +190,15 @@ Status RocksFiles::Clean(const std::string& begin, const std::string& end) {
   left->Seek(from);
   RETURN_IF_ERROR(FromRocks(left->status()));
   if (!left->Valid()) return {};
-  IncomingFiles incoming(*this, {});
-  incoming.EraseForeign(begin, end);
+  IncomingFiles incoming(*this, /*narrow=*/true);
+  incoming.EraseWhole(begin, end);
   return incoming.TakeIn();
+}
+
+std::uint64_t RocksFiles::BytesBetween(const std::string& begin, const std::string& end) const {
+  const rocksdb::Range range(begin, end);
+  std::uint64_t bytes = 0;
+  return db_->GetApproximateSizes(&range, 1, &bytes).ok() ? bytes : 0;
 }
 
 EngineStats RocksFiles::Stats() const {

@@ -1,6 +1,6 @@
 // RocksFiles: the RocksDB itself: opening it, taking in batches as sorted files, reading. Blocking.
 //
-// Used by RocksEngine. Thread rule: TakeIn, NewPath and Clean from one thread; the rest from any.
+// Used by RocksStore and BatchWriter. Thread rule: TakeIn, NewPath and Clean from one thread; the rest from any.
 #pragma once
 
 #include <rocksdb/db.h>
@@ -40,6 +40,8 @@ class RocksFiles {
 
   rocksdb::DB& db() { return *db_; }
   EngineStats Stats() const;
+  std::uint64_t BytesBetween(const std::string& begin, const std::string& end) const;  // about
+  bool set_back() const { return set_back_; }  // it opened only as it was before its last batches
 
  private:
   explicit RocksFiles(std::string directory) : directory_(std::move(directory)) {}
@@ -59,6 +61,7 @@ class RocksFiles {
   std::shared_ptr<rocksdb::Cache> cache_;
   std::unique_ptr<rocksdb::DB> db_;
   std::uint64_t next_file_ = 0;
+  bool set_back_ = false;
 };
 
 }  // namespace quorate::store

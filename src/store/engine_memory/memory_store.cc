@@ -1,0 +1,31 @@
+#include "store/engine_memory/memory_store.h"
+
+namespace quorate::store {
+
+Result<std::unique_ptr<Engine>> MemoryStore::Open(GroupId group, LogIndex) {
+  return std::unique_ptr<Engine>(std::make_unique<MemoryEngine>(storages_[group], executor_, hooks_));
+}
+
+void MemoryStore::Drop(GroupId group, std::function<void(Status)> done) {
+  const Status fate = hooks_.write_fate ? hooks_.write_fate({}) : Status();
+  const std::uint64_t delay_ns = hooks_.write_delay_ns ? hooks_.write_delay_ns({}) : 0;
+  auto drop = [this, group, fate, done = std::move(done), alive = std::weak_ptr(alive_)] {
+    if (alive.expired()) return;
+    if (fate.ok()) storages_.erase(group);
+    executor_.Post([fate, done, alive] {
+      if (!alive.expired()) done(fate);
+    });
+  };
+  if (delay_ns == 0) return executor_.Post(std::move(drop));
+  executor_.After(delay_ns, std::move(drop));
+}
+
+std::vector<GroupId> MemoryStore::groups() const {
+  std::vector<GroupId> groups;
+  for (const auto& [group, storage] : storages_) {
+    if (storage.image()->applied || !storage.image()->tables.empty()) groups.push_back(group);
+  }
+  return groups;
+}
+
+}  // namespace quorate::store

@@ -1,0 +1,223 @@
+#include "store/engine_rocksdb/batch_writer.h"
+
+#include <rocksdb/iostats_context.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/check.h"
+#include "store/engine_rocksdb/incoming_files.h"
+
+namespace quorate::store {
+namespace {
+
+using JobKind = BatchWriter::Job::Kind;
+
+// The threads that answer go first: what was applied may reach the tables later. With 10, puts became 4 % slower.
+constexpr int kWriterNiceness = 5;
+constexpr std::uint64_t kOwnFilesBytes = 2 << 20;
+constexpr std::uint64_t kSharedFileBytes = 32 << 20;
+constexpr std::uint64_t kNoIncarnation = UINT64_MAX;  // beyond all
+constexpr std::chrono::seconds kSettling{10};
+
+}  // namespace
+
+BatchWriter::BatchWriter(RocksFiles& files) : files_(files), thread_(1, kWriterNiceness) {}
+
+Status BatchWriter::Load() {
+  const auto found = FindIncarnations(files_.db());
+  if (!found.ok()) return found.status();
+  for (const auto& [group, incarnation] : *found) {
+    const Result<GroupPlace> place = FindGroup(files_.db(), group);
+    if (!place.ok()) return place.status();
+    if (place->incarnation == incarnation) {
+      places_[group] = *place;
+    } else {  // of an install that was not finished, or replaced by one
+      RETURN_IF_ERROR(files_.Clean(RowPrefix(group, incarnation), RowPrefix(group, incarnation + 1)));
+    }
+  }
+  RETURN_IF_ERROR(FindGroup(files_.db(), GroupId(1)).status());  // its pointer may be damaged where it has no rows
+  stats_ = files_.Stats();
+  for (const auto& [group, place] : places_) Measure(group);
+  return {};
+}
+
+void BatchWriter::Add(Job job) {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    unfinished_.insert(job.group);
+    jobs_.push_back(std::move(job));
+  }
+  thread_.Post([this] { Run(); });
+}
+
+Result<GroupPlace> BatchWriter::Settled(GroupId group) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  if (!finished_.wait_for(lock, kSettling, [&] { return !unfinished_.contains(group); })) {
+    return Status::Unavailable("keyspace: a write of group " + std::to_string(group.value) + " waits for the disk");
+  }
+  const auto place = places_.find(group);
+  return place == places_.end() ? GroupPlace() : place->second;
+}
+
+// The first job of each group that has one, in the order of their rows.
+std::vector<BatchWriter::Taken> BatchWriter::Take() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::map<GroupId, Job> first;
+  for (Job& job : std::exchange(jobs_, {})) {
+    const GroupId group = job.group;
+    (first.contains(group) ? jobs_.emplace_back() : first[group]) = std::move(job);
+  }
+  std::vector<Taken> taken;
+  for (auto& [group, job] : first) {
+    const auto place = places_.find(group);
+    taken.push_back({std::move(job), place == places_.end() ? GroupPlace() : place->second, {}});
+  }
+  return taken;
+}
+
+void BatchWriter::Run() {
+  std::vector<Taken> together;
+  std::uint64_t bytes = 0;
+  for (Taken& taken : Take()) {
+    (void)TakeFailedRead();
+    if (taken.job.build) taken.batch = taken.job.build();
+    if (taken.job.kind == JobKind::kAbandon || taken.job.kind == JobKind::kSweep) {
+      const Status cleaned = Clean(taken);  // what stays is removed at the next start
+      Finish(std::move(taken), cleaned);
+    } else if (taken.job.group == GroupId(1) || taken.batch.bytes >= kOwnFilesBytes) {
+      std::vector<Taken> alone;
+      alone.push_back(std::move(taken));
+      Ingest(std::move(alone), /*narrow=*/true);
+    } else {
+      bytes += taken.batch.bytes;
+      together.push_back(std::move(taken));
+      if (bytes < kSharedFileBytes) continue;
+      bytes = 0;
+      Ingest(std::exchange(together, {}), /*narrow=*/false);
+    }
+  }
+  if (!together.empty()) Ingest(std::move(together), /*narrow=*/false);
+}
+
+void BatchWriter::Fill(const Taken& taken, IncomingFiles& files) {
+  const auto& [job, place, batch] = taken;
+  if (job.kind == JobKind::kDrop) {
+    files.EraseWhole(RowPrefix(job.group, 0), RowPrefix(job.group, kNoIncarnation));
+    if (place.incarnation > 1) files.AddForeign(PointerKey(job.group), nullptr);
+    return;
+  }
+  CHECK(job.kind != JobKind::kBatch || batch.applied >= place.applied)
+      << "batch for index " << batch.applied.value << " after " << place.applied.value;
+  const std::uint64_t incarnation = place.incarnation + (job.kind == JobKind::kBatch ? 0 : 1);
+  files.TurnTo(RowPrefix(job.group, incarnation));
+  for (const TableRange& range : batch.erased) files.Erase(range);
+  if (job.kind != JobKind::kRows) {  // the first of all rows: nothing in kLocal sorts below it
+    const Bytes applied(Encode64(batch.applied.value));
+    files.Add(Table::kLocal, kAppliedKey, &applied);
+  }
+  for (const TableWrite& row : batch.writes) files.Add(row.table, row.key, row.value ? &*row.value : nullptr);
+  if (batch.more) {
+    batch.more([&](Table table, std::string_view key, const Bytes* value) { files.Add(table, key, value); });
+  }
+  if (job.kind == JobKind::kFlip) {
+    const Bytes pointer(Encode64(incarnation));
+    files.AddForeign(PointerKey(job.group), &pointer);
+  }
+}
+
+void BatchWriter::Ingest(std::vector<Taken> all, bool narrow) {
+  const std::uint64_t before = rocksdb::get_iostats_context()->bytes_written;
+  const auto began = std::chrono::steady_clock::now();
+  Status status;
+  {
+    IncomingFiles incoming(files_, narrow);
+    for (const Taken& taken : all) Fill(taken, incoming);
+    status = incoming.TakeIn();
+  }
+  const std::chrono::nanoseconds took = std::chrono::steady_clock::now() - began;
+  const EngineStats of_files = files_.Stats();
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    stats_.disk_bytes = of_files.disk_bytes;
+    stats_.memory_bytes = of_files.memory_bytes;
+    stats_.written_bytes += rocksdb::get_iostats_context()->bytes_written - before;
+    if (status.ok()) ++stats_.writes;
+    if (status.ok()) stats_.write_times.Add(static_cast<std::uint64_t>(took.count()));
+  }
+  for (Taken& taken : all) {
+    if (status.ok()) Note(taken);
+    // Or the room would come back only with some later compaction.
+    const bool frees = status.ok() && taken.job.kind == JobKind::kDrop && taken.place.bytes >= kOwnFilesBytes;
+    const Status ended = frees ? Clean(taken) : status;
+    Finish(std::move(taken), ended);
+  }
+}
+
+Status BatchWriter::Clean(const Taken& taken) {
+  const auto clean = [&](std::uint64_t from, std::uint64_t to) {
+    return files_.Clean(RowPrefix(taken.job.group, from), RowPrefix(taken.job.group, to));
+  };
+  const std::uint64_t in_use = taken.place.incarnation;
+  if (taken.job.kind == JobKind::kAbandon) return clean(in_use + 1, in_use + 2);
+  // From 1 on: the file that says that a group was dropped begins below, and stays.
+  return clean(1, taken.job.kind == JobKind::kSweep ? in_use : in_use + 1);
+}
+
+void BatchWriter::Note(const Taken& taken) {
+  if (taken.job.kind == JobKind::kRows) return;
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (taken.job.kind == JobKind::kDrop) {
+      places_.erase(taken.job.group);
+      return;
+    }
+    GroupPlace& place = places_[taken.job.group];
+    place.applied = taken.batch.applied;
+    if (taken.job.kind == JobKind::kFlip) ++place.incarnation;
+  }
+  Measure(taken.job.group);
+}
+
+void BatchWriter::Measure(GroupId group) {
+  const std::uint64_t bytes = places_.size() == 1
+                                  ? stats_.disk_bytes
+                                  : files_.BytesBetween(RowPrefix(group, 0), RowPrefix(group, kNoIncarnation));
+  const std::lock_guard<std::mutex> lock(mutex_);
+  places_.at(group).bytes = bytes;
+}
+
+void BatchWriter::Finish(Taken taken, const Status& status) {
+  taken.batch = {};  // what these hold goes here, not on the executor
+  taken.job.build = nullptr;
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (!status.ok()) ++stats_.failures;
+    unfinished_.erase(unfinished_.find(taken.job.group));
+  }
+  finished_.notify_all();
+  if (taken.job.done) taken.job.done(status);
+}
+
+std::vector<GroupId> BatchWriter::groups() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::vector<GroupId> groups;
+  groups.reserve(places_.size());
+  for (const auto& [group, place] : places_) groups.push_back(group);
+  return groups;
+}
+
+std::uint64_t BatchWriter::disk_bytes(GroupId group) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (places_.empty() && group == GroupId(1)) return stats_.disk_bytes;
+  const auto place = places_.find(group);
+  return place == places_.end() ? 0 : place->second.bytes;
+}
+
+EngineStats BatchWriter::stats() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return stats_;
+}
+
+}  // namespace quorate::store
