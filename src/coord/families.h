@@ -17,6 +17,7 @@
 
 #include "coord/auth/commands.h"
 #include "coord/cluster/commands.h"
+#include "coord/consul/commands.h"
 #include "coord/kv/commands.h"
 #include "coord/lock/commands.h"
 #include "coord/session/commands.h"
@@ -24,6 +25,7 @@
 
 namespace quorate::coord {
 
-using AllKinds = decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds() + LockKinds() + ZnodeKinds());
+using AllKinds =
+    decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds() + LockKinds() + ZnodeKinds() + ConsulKinds());
 
 }  // namespace quorate::coord

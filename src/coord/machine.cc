@@ -6,6 +6,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "coord/consul/feed.h"
 #include "coord/errors.h"
 #include "coord/execution.h"
 #include "coord/kv/kv_executor.h"
@@ -42,6 +43,7 @@ class GroupMachine final : public Machine {
         watches_(*state_->timeline, options_.watches),
         locks_(*state_),
         znodes_(*state_),
+        consul_(*state_),
         znode_chores_(options_.reap_znodes_every_ns),
         applied_(engine.flushed()) {}
 
@@ -100,11 +102,16 @@ class GroupMachine final : public Machine {
     const std::uint64_t now_ns = state_->cluster_time.known();
     return token.deadline_ns > now_ns ? (token.deadline_ns - now_ns) / kNsPerMs : 0;
   }
-  std::uint64_t size_bytes() const override { return keyspace().size_bytes() + state_->znodes.bytes(); }
-  std::uint64_t size_in_use_bytes() const override { return keyspace().size_in_use_bytes() + state_->znodes.bytes(); }
+  std::uint64_t size_bytes() const override {
+    return keyspace().size_bytes() + state_->znodes.bytes() + consul_.bytes();
+  }
+  std::uint64_t size_in_use_bytes() const override {
+    return keyspace().size_in_use_bytes() + state_->znodes.bytes() + consul_.bytes();
+  }
   WatchHub& watches() override { return watches_; }
   LockReader& locks() override { return locks_; }
   ZnodeFeed& znodes() override { return znodes_; }
+  consul::Feed& consul() override { return consul_; }
   bool backlogged() const override { return backlog_bytes() > state_->buffer->options().backlog_bytes; }
   std::uint64_t backlog_bytes() const override { return state_->buffer->backlog_bytes(); }
   void FlushAll(std::function<void(Status)> done) override;
@@ -150,6 +157,7 @@ class GroupMachine final : public Machine {
   AppliedWatchHub watches_;
   LockReader locks_;
   ZnodeFeed znodes_;
+  consul::Feed consul_;
   ZnodeChores znode_chores_;
   Expiry expiry_;
   LockChores lock_chores_;
@@ -237,6 +245,7 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
     if (command.ok()) {
       Execute(*command, outcome.get());
       znodes_.Tell(command->envelope, *outcome);
+      if (std::holds_alternative<ChangeConsul>(command->body)) consul_.Tell();
     } else {
       outcome->status = command.status();  // damaged before it came into the log: no member executes it
       CHECK(outcome->status.code() != StatusCode::kUnimplemented)
@@ -288,10 +297,12 @@ std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   std::vector<Command> due = znode_chores_.Reprieve(state_->znodes, state_->sessions, now_ns);
   if (due.empty()) due = expiry_.Due(state_->sessions, now_ns, monotonic_ns);
   znode_chores_.AddDue(state_->znodes, now_ns, monotonic_ns, &due);
-  const bool time_matters = !state_->sessions.empty() || !tokens.empty() || state_->znodes.has_ttl_nodes();
+  consul_.AddDue(now_ns, &due);
+  const bool sessions = !state_->sessions.empty() || consul_.NextDue();
+  const bool time_matters = sessions || !tokens.empty() || state_->znodes.has_ttl_nodes();
   if (time_matters) lock_chores_.AddDue(state_->locks, now_ns, monotonic_ns, &due);
   if (!tokens.empty() && tokens.first_deadline_ns() <= now_ns) due.push_back({Envelope{}, ExpireTokens{}});
-  const std::uint64_t interval_ns = options_.time_interval_ns * (state_->sessions.empty() ? kTokenPatience : 1);
+  const std::uint64_t interval_ns = options_.time_interval_ns * (sessions ? 1 : kTokenPatience);
   if (time_matters && due.empty() && monotonic_ns >= state_->cluster_time.last_stamp_monotonic_ns() + interval_ns) {
     due.push_back({Envelope{}, AdvanceTime{}});
   }
@@ -430,6 +441,7 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   watches_.Rebase(*state->timeline);
   locks_.Rebase(*state);
   znodes_.Rebase(*state);
+  consul_.Rebase(*state);
   changes_before_ += state_->members.changes() + 1;
   state->cluster_time.GoOnAs(state_->cluster_time);
   state_ = std::move(state);

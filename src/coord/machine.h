@@ -35,6 +35,10 @@
 
 namespace quorate::coord {
 
+namespace consul {
+class Feed;
+}
+
 struct MachineOptions {
   GroupId group{1};                                    // commands for another one are refused
   std::int64_t min_lease_ttl = 2;                      // seconds; etcd: ceil(1.5 election timeouts of 1 s)
@@ -119,6 +123,7 @@ class Machine : public replica::StateMachine {
   virtual WatchHub& watches() = 0;
   virtual LockReader& locks() = 0;  // pumped when the watches are
   virtual ZnodeFeed& znodes() = 0;
+  virtual consul::Feed& consul() = 0;
   // Above the bound of what may wait for the disk, proposals are to be slowed.
   virtual bool backlogged() const = 0;
   virtual std::uint64_t backlog_bytes() const = 0;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "coord/consul/store.h"
+
 namespace quorate::coord {
 namespace {
 
@@ -38,6 +40,7 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       incidents(tables, options.locks),
       fencing(locks, guards, incidents, level),
       znodes(tables),
+      consul(std::make_shared<consul::Store>(tables)),
       auth(tables),
       access(auth, sessions, fencing),
       admission(options.group, access, alarms, level, sessions),
@@ -66,7 +69,7 @@ Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store:
 void State::Balance(std::uint64_t memory_bytes) {
   const store::WriteBufferOptions& bounds = buffer->options();
   const std::uint64_t taken = timeline->keyspace(store::Model::kEtcd).stats().index_bytes + znodes.bytes() +
-                              bounds.backlog_bytes + bounds.recent_bytes;
+                              consul->bytes() + bounds.backlog_bytes + bounds.recent_bytes;
   const std::uint64_t left = memory_bytes > taken ? memory_bytes - taken : 0;
   cache_capacity = std::max(memory_bytes / kCacheShareMin, left);
   timeline->set_cache_bytes(cache_capacity);

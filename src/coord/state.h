@@ -25,6 +25,10 @@
 
 namespace quorate::coord {
 
+namespace consul {
+class Store;
+}
+
 struct State {
   // Reads what the engine holds; blocks, on any thread. The owner calls timeline->Start().
   static Result<std::unique_ptr<State>> Open(const MachineOptions& options, store::Engine& engine);
@@ -44,6 +48,7 @@ struct State {
   Incidents incidents;
   Fencing fencing;
   ZnodeTree znodes;
+  std::shared_ptr<consul::Store> consul;  // its own; behind a pointer, so that few know its records
   Auth auth;
   Access access;
   Admission admission;

@@ -61,6 +61,7 @@ class Model {
   coord::CommandOutcome Run(const coord::DeleteRangeRequest& erase);
   coord::CommandOutcome Run(const coord::TxnRequest& txn);
   coord::CommandOutcome Run(const coord::CompactRequest& compact);
+  static coord::CommandOutcome Run(const coord::ChangeConsul&) { return {}; }
   coord::CommandOutcome Run(const coord::LeaseGrantRequest& grant);
   coord::CommandOutcome Run(const coord::LeaseRevokeRequest& revoke);
   coord::CommandOutcome Run(const coord::LeaseRenewRequest& renew);

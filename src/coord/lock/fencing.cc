@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/bug.h"
+#include "coord/consul/locks.h"
 #include "coord/lock/texts.h"
 #include "coord/znode/paths.h"
 
@@ -32,6 +33,7 @@ std::map<std::string_view, Guarded> ByLock(const Guards& guards, const Writes& w
     const auto& [key, end] = writes.ranges[at];
     for (const Guards::Met& guard : guards.Meeting(key, end)) {
       if (level >= kZnodesLevel && guard.prefix.starts_with(kZnodeGuardPrefix)) continue;
+      if (level >= kConsulLevel && guard.prefix.starts_with(consul::kGuardPrefix) != writes.of_consul) continue;
       Guarded& guarded = by_lock.try_emplace(guard.lock, Guarded{guard, key, end, at}).first->second;
       if (std::exchange(guarded.last, at) != at) ++guarded.others;
     }

@@ -31,6 +31,7 @@ inline constexpr std::string_view kFenceKeyPrefix("\0quorate/fence/", 15);
 struct Writes {
   std::vector<std::pair<std::string_view, std::string_view>> ranges;  // [key, end), as in RangeRequest
   std::vector<Fence> shown = {};                                      // besides the envelope's; they need not hold
+  bool of_consul = false;                                             // coord/consul/locks.h
 };
 
 class Fencing {

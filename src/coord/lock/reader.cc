@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/bug.h"
+#include "coord/consul/locks.h"
 #include "coord/lock/texts.h"
 #include "coord/state.h"
 
@@ -121,7 +122,7 @@ Result<LockList> LockReader::List(const Identity& who, const LocksQuery& query) 
 
 void LockReader::ListPage(const Identity& who, const LocksQuery& query, LockList* list) const {
   const std::string from = std::max(query.prefix, query.after + '\0');
-  std::set<std::string_view> names;
+  std::set<std::string> names;
   const auto gather = [&](const auto& by_name, const auto& in_use) {
     std::size_t taken = 0;  // one more than a page tells that there are more
     for (auto it = by_name.lower_bound(from); it != by_name.end() && taken <= query.locks_max; ++it) {
@@ -133,6 +134,12 @@ void LockReader::ListPage(const Identity& who, const LocksQuery& query, LockList
   };
   gather(state_->locks.all(), [](const Locks::Lock& lock) { return !lock.holders.empty(); });
   gather(state_->guards.prefixes_by_lock(), [](const auto&) { return true; });
+  consul::VisitLocks(*state_->consul, from, [&, taken = std::size_t{0}](std::string name) mutable {
+    if (!name.starts_with(query.prefix)) return false;
+    if (!state_->access.CheckSeesLock(who, name).ok()) return true;
+    names.insert(std::move(name));
+    return ++taken <= query.locks_max;
+  });
   std::size_t items = 0;
   for (const std::string_view name : names) {
     list->more = list->locks.size() == query.locks_max || items >= kListedItemsMax;
@@ -160,6 +167,7 @@ LockInfo LockReader::Show(std::string_view name, std::size_t tickets_max) const 
     info.holder_count = show(lock->holders, &info.holders);
     info.waiter_count = show(lock->waiters, &info.waiters);
   }
+  consul::AddHolder(*state_->consul, state_->cluster_time.known(), &info);
   return info;
 }
 

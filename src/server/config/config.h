@@ -21,6 +21,9 @@
 
 namespace quorate::server {
 
+namespace consul {
+struct Settings;
+}
 namespace zookeeper {
 struct Settings;
 }
@@ -59,6 +62,10 @@ struct ServeFlags {  // as typed; empty = not given
   std::string zookeeper;
   std::string zoo_cfg;
   std::string listen_consul;
+  std::string consul;
+  std::string listen_dns;
+  std::string dns;
+  std::string check_networks;
   std::string snapshot_rate;
   std::string log_retention;
   std::string log_keep;
@@ -185,6 +192,7 @@ struct ServeConfig {
   std::string databases;  // the file that names those that take part in transactions; empty: none
   LogSetup log;
   std::shared_ptr<const zookeeper::Settings> zookeeper;  // null: that port is closed
+  std::shared_ptr<const consul::Settings> consul;
 };
 
 // "https://HOST:PORT" with TLS between the members, else "http://HOST:PORT".

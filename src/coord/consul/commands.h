@@ -1,0 +1,38 @@
+// The one command of Consul's state (coord/families.h). Its operations and their outcome are encoded apart
+// (operations.h), so that only who deals with them knows their types. etcd's users have no say here: that port has
+// tokens of its own.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <tuple>
+
+#include "base/result.h"
+#include "coord/cluster/types.h"
+#include "coord/kind.h"
+
+namespace quorate::coord {
+
+struct Execution;
+
+struct ChangeConsul {
+  std::string operations;
+  std::uint64_t adds_bytes = 0;
+};
+struct ConsulChanged {
+  std::string outcome;
+};
+
+using ConsulKinds = Kinds<
+    Kind<ChangeConsul, ConsulChanged,
+         KindRules{.number = 120, .caller = Caller::kServer, .level = kConsulLevel, .needs_agreeing_members = true}>>;
+
+template <>
+inline constexpr auto kFields<ChangeConsul> = std::tuple(&ChangeConsul::operations, &ChangeConsul::adds_bytes);
+
+inline std::uint64_t AddsBytes(const ChangeConsul& change) {
+  return change.adds_bytes;
+}
+Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& run);
+
+}  // namespace quorate::coord

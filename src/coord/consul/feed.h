@@ -1,0 +1,50 @@
+// Feed: what the rest of a member sees of Consul's state: the store, after each command the topics that it changed
+// (indexes.h), and what its timers ask of the leader.
+//
+// Owned by Machine, over all its states. Thread rule: the group's executor thread. Listeners are told between two
+// commands; from there they call neither the backend nor Listen and Leave.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace quorate::coord {
+struct Command;
+struct State;
+}  // namespace quorate::coord
+
+namespace quorate::coord::consul {
+
+class Store;
+
+class Listener {
+ public:
+  virtual ~Listener() = default;
+  // The empty topic: anything may have changed, as by a snapshot.
+  virtual void OnChanged(const std::string& topic) = 0;
+};
+
+class Feed {
+ public:
+  explicit Feed(const State& state) : state_(&state) {}
+
+  void Listen(Listener* listener) { listeners_.push_back(listener); }
+  void Leave(Listener* listener) { std::erase(listeners_, listener); }
+  const Store& store() const;    // not to be kept
+  std::uint64_t now_ns() const;  // cluster time, as far as it is known here
+
+  // For the machine.
+  std::uint64_t bytes() const;
+  std::optional<std::uint64_t> NextDue() const;  // cluster time; nothing: no timer runs
+  void AddDue(std::uint64_t now_ns, std::vector<Command>* due) const;
+  void Tell();
+  void Rebase(const State& state);
+
+ private:
+  const State* state_;
+  std::vector<Listener*> listeners_;
+};
+
+}  // namespace quorate::coord::consul

@@ -1,0 +1,33 @@
+#include "coord/consul/locks.h"
+
+#include <algorithm>
+
+#include "coord/consul/store.h"
+
+namespace quorate::coord::consul {
+
+void VisitLocks(const Store& store, std::string_view from, const std::function<bool(std::string)>& visit) {
+  from = std::max(from, kLockPrefix);
+  if (!from.starts_with(kLockPrefix)) return;
+  for (const Entry& entry : store.Linked<Entry>(By::kOrder, {}, from.substr(kLockPrefix.size()))) {
+    if (!visit(std::string(kLockPrefix) + entry.key)) return;
+  }
+}
+
+void AddHolder(const Store& store, std::uint64_t now_ns, LockInfo* lock) {
+  constexpr std::uint64_t kMs = 1'000'000;
+  if (!lock->name.starts_with(kLockPrefix)) return;
+  const Entry* entry = store.Find<Entry>(lock->name.substr(kLockPrefix.size()));
+  const Session* session = entry == nullptr ? nullptr : store.Find<Session>(Lower(entry->session));
+  if (session == nullptr) return;
+  ++lock->holder_count;
+  TicketInfo& holder = lock->holders.emplace_back();
+  holder.lock = lock->name;
+  holder.owner = "session " + session->id + " on " + session->node;
+  if (!session->name.empty() && session->name.size() <= kLockTextBytesMax) holder.owner += " (" + session->name + ")";
+  holder.ttl_ms = 2 * session->ttl_ns / kMs;
+  const Timer* end = store.Find<Timer>(TimerOf(Timed::kSession, KeyOf(*session)));
+  if (end != nullptr && end->due_ns > now_ns) holder.ttl_left_ms = (end->due_ns - now_ns) / kMs;
+}
+
+}  // namespace quorate::coord::consul

@@ -1,0 +1,50 @@
+// Results: what the operations of one list have given so far; and the operations that only read.
+//
+// For Transaction, and for reads without the log. Thread rule: the store's.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/result.h"
+#include "coord/consul/operations.h"
+
+namespace quorate::coord::consul {
+
+inline Status Declined(std::string text) {
+  return {StatusCode::kAborted, std::move(text)};
+}
+inline Status NoSuchOperation() {
+  return Status::InvalidArgument("quorate: there is no such operation");
+}
+
+// As failures name it: `service "a" on node "b"`.
+std::string Title(const Entry& entry);
+std::string Title(const Node& node);
+std::string Title(const Service& service);
+std::string Title(const Check& check);
+
+class Results {
+ public:
+  void Add(Packed record);
+  template <class Record>
+  void Show(const Record& record) {
+    Add(Pack(record));
+  }
+  void Show(const Entry& entry);  // without its value
+  Status Read(const Store& store, const Operation& operation);
+  void End(const Status& status);  // of one operation
+  bool full() const;               // the list has failed by that, and goes no further
+  Outcome Take() &&;
+
+ private:
+  Status ReadEntry(const Store& store, Verb verb, const Entry& asked);
+  template <class Record>
+  Status Get(const Record& asked, const Record* found);
+
+  Outcome outcome_;
+  std::uint32_t ended_ = 0;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace quorate::coord::consul

@@ -1,0 +1,124 @@
+// Store: the records of Consul's state by their keys, and by what else they are looked for. It knows none of Consul's
+// rules: those are Transaction's.
+//
+// Owned by State; ports read it (feed.h). Thread rule: the owner's thread. A view of table kConsul, whole in memory; an
+// empty one allocates nothing. What it hands out is good until the next command.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "coord/consul/records.h"
+
+namespace quorate::coord {
+class Tables;
+}
+
+namespace quorate::coord::consul {
+
+// What a record is found by besides its key. Owners are keys, or Lower of names.
+enum class By : char {
+  kName,      // services, checks (their service's), queries, policies, roles; nodes by id, tokens by secret
+  kNode,      // services, checks, sessions
+  kInstance,  // checks, by OnNode(node, service_id)
+  kCheck,     // sessions
+  kSession,   // entries, queries
+  kOrder,     // no owner: timers by when they are due, tombstones by age, held entries and templates by key
+};
+
+class Store {
+ public:
+  // All kinds share one type of map, so that its code is there once.
+  using Rows = std::map<std::string, std::shared_ptr<const void>, std::less<>>;
+
+  template <class Record>
+  struct Range {
+    struct Iterator {
+      Rows::const_iterator at;
+      const Record& operator*() const { return *static_cast<const Record*>(at->second.get()); }
+      void operator++() { ++at; }
+      bool operator==(const Iterator&) const = default;
+    };
+    Iterator begin() const { return {bounds.first}; }
+    Iterator end() const { return {bounds.second}; }
+    bool empty() const { return bounds.first == bounds.second; }
+    const Record* first() const { return empty() ? nullptr : &*begin(); }
+
+    std::pair<Rows::const_iterator, Rows::const_iterator> bounds;
+  };
+
+  explicit Store(Tables& tables);  // reads kConsul
+
+  // By KeyOf; null: there is none.
+  template <class Record>
+  const Record* Find(std::string_view key) const {
+    return static_cast<const Record*>(Find(Record::kKind, key));
+  }
+  // Those whose keys begin with `prefix` and are not below `from`, in the order of their keys.
+  template <class Record>
+  Range<Record> All(std::string_view prefix = {}, std::string_view from = {}) const {
+    return {Within(rows(Record::kKind), prefix, from)};
+  }
+  template <class Record>
+  Range<Record> Linked(By by, std::string_view owner = {}, std::string_view from = {}) const {
+    const std::string prefix = LinkOf(Record::kKind, by, owner);
+    return {Within(links_, prefix, from.empty() ? std::string() : prefix + std::string(from))};
+  }
+  template <class Record>
+  const Record* Before(std::string_view key) const {
+    auto at = rows(Record::kKind).lower_bound(key);
+    return at == rows(Record::kKind).begin() ? nullptr : static_cast<const Record*>((--at)->second.get());
+  }
+  template <class Record>
+  std::size_t count() const {
+    return rows(Record::kKind).size();
+  }
+  std::uint64_t bytes() const { return bytes_; }  // about what it takes in memory
+
+  // ---- for Transaction. What is replaced or erased stays readable until Commit or Rollback.
+  template <class Record>
+  const Record& Put(Record record) {
+    auto kept = std::make_shared<const Record>(std::move(record));
+    Change(Record::kKind, KeyOf(*kept), kept);
+    return *kept;
+  }
+  template <class Record>
+  void Erase(std::string key) {
+    Change(Record::kKind, std::move(key), nullptr);
+  }
+  void Commit(Texts topics);  // to the table
+  void Rollback();
+  Texts TakeNews() { return std::exchange(news_, {}); }  // the topics of the last Commit
+
+ private:
+  using Held = std::shared_ptr<const void>;
+  struct Step {
+    RecordKind kind;
+    std::string key;
+    Held before, after;
+  };
+
+  static std::pair<Rows::const_iterator, Rows::const_iterator> Within(const Rows& rows, std::string_view prefix,
+                                                                      std::string_view from);
+  static std::string LinkOf(RecordKind kind, By by, std::string_view owner);
+  const Rows& rows(RecordKind kind) const { return rows_[static_cast<std::size_t>(kind)]; }
+  const void* Find(RecordKind kind, std::string_view key) const;
+  void Change(RecordKind kind, std::string key, Held record);
+  Held Place(RecordKind kind, const std::string& key, const Held& record);  // returns what was there
+
+  Tables& tables_;
+  std::array<Rows, static_cast<std::size_t>(RecordKind::kNote) + 1> rows_;
+  Rows links_;
+  std::vector<Step> journal_;
+  Texts news_;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace quorate::coord::consul

@@ -1,0 +1,109 @@
+// Transaction: Consul's rules. Executes the operations of one command on the store, each seeing those before it, and
+// takes all back if one fails. transaction.cc has what all records share, transaction_keys.cc keys and sessions,
+// transaction_catalog.cc the rest.
+//
+// Made by Execute for one command. Thread rule: the store's. Deterministic.
+//
+// Invariant: clients' records change by Keep and Drop alone, which note the topics that this touches.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coord/consul/indexes.h"
+#include "coord/consul/reads.h"
+
+namespace quorate::coord::consul {
+
+class Transaction {
+ public:
+  Transaction(Store& store, Index index, std::uint64_t now_ns) : store_(store), index_(index), now_ns_(now_ns) {}
+
+  Outcome Run(const Operations& operations);  // once
+  Index taken() const { return taken_; }      // 0: none
+
+ private:
+  Status Run(const Operation& operation);
+  template <class Record>
+  Status Run(Verb verb, Record record);
+  Status Run(Verb verb, const Timer& timer);
+  Status Run(Verb verb, const Mark& mark);
+  template <class Record>
+  Status Import(Record record);
+  Status Reach(Index index);
+  Outcome Delayed(const Operations& operations) const;
+
+  // The verbs that only one kind of record has.
+  Status RunOwn(Verb verb, Entry entry);
+  Status RunOwn(Verb verb, const Session& session);
+  Status RunOwn(Verb verb, Check check);
+
+  Status Set(Entry entry);
+  Status Set(Session session);
+  Status Set(Node node);
+  Status Set(Service service);
+  Status Set(Check check);
+  Status Set(Event event);
+  Status Set(PreparedQuery query);
+  Status Set(Policy policy);
+  Status Set(Role role);
+  Status Set(Token token);
+  Status Set(Note note);
+  Status Lock(Entry entry);
+  const Check& Settle(Check check);
+  void ExpireCheck(Timed what, const Check& check);
+
+  // With what hangs on it.
+  void Delete(const Session& session);
+  void Delete(const Node& node);
+  void Delete(const Service& service);
+  void Delete(const Check& check);
+  template <class Record>
+  void Delete(const Record& record) {
+    Drop(record);
+  }
+  template <class Record>
+  void DeleteAll(Store::Range<Record> range) {
+    for (const Record* record : Listed(range)) Delete(*record);
+  }
+
+  // Their timers begin anew.
+  void Wind(const Session& session);
+  void Wind(const Check& check);
+  void Wind(const Token& token);
+  void Arm(Timed what, std::string_view key, std::uint64_t after_ns);  // 0: it does not run
+
+  void Touch(About about, std::string_view name = {}) { touched_.insert(TopicOf(about, name)); }
+  void TouchServicesOn(std::string_view node);
+  template <class Record>
+  void Touch(const Record& record);
+  // Gives it its indexes; nothing happens if it is there just so.
+  template <class Record>
+  const Record& Keep(Record record);
+  template <class Record>
+  void Drop(const Record& record);
+  template <class Record>
+  Status KeepAndShow(Record record) {
+    results_.Show(Keep(std::move(record)));
+    return {};
+  }
+  // To walk while the store changes.
+  template <class Record>
+  static std::vector<const Record*> Listed(Store::Range<Record> range) {
+    std::vector<const Record*> list;
+    for (const Record& record : range) list.push_back(&record);
+    return list;
+  }
+
+  Store& store_;
+  Index index_;
+  Index taken_ = 0;
+  const std::uint64_t now_ns_;
+  std::set<std::string> touched_;
+  Results results_;
+};
+
+}  // namespace quorate::coord::consul

@@ -1,0 +1,185 @@
+// Transaction: nodes, services and checks; events, prepared queries and ACLs.
+#include "coord/consul/transaction.h"
+
+namespace quorate::coord::consul {
+namespace {
+
+constexpr std::size_t kEventsKept = 256;
+
+Status NeedNode(const Store& store, std::string_view name) {
+  return store.Find<Node>(Lower(name)) != nullptr ? Status() : Status::NotFound("Missing node registration");
+}
+
+// A node with another id gives its name up only when it is not known to be alive.
+Status CheckNameIsFree(const Store& store, const Node& node, bool renamed) {
+  const Node* other = store.Find<Node>(KeyOf(node));
+  if (other == nullptr || Lower(other->id) == Lower(node.id) || (other->id.empty() && !renamed)) return {};
+  const Check* alive = store.Find<Check>(OnNode(node.name, kSerfHealth));
+  if (alive == nullptr || alive->status == kCritical) return {};
+  return Status::FailedPrecondition(
+      "Error while renaming Node ID: " + Quote(node.id) + (renamed ? " (" + node.address + ")" : "") + ": Node name " +
+      node.name + " is reserved by node " + other->id + " with name " + other->name + " (" + other->address + ")");
+}
+
+template <class Record>
+bool AnotherHas(const Store& store, const Record& record, const std::string& name) {
+  const Record* other = store.Linked<Record>(By::kName, name).first();
+  return other != nullptr && KeyOf(*other) != KeyOf(record);
+}
+
+}  // namespace
+
+Status Transaction::Set(Node node) {
+  if (node.name.find('\0') != std::string::npos) return Status::InvalidArgument("a node's name has no zero byte");
+  if (!node.id.empty()) {
+    const Node* same = store_.Linked<Node>(By::kName, Lower(node.id)).first();
+    RETURN_IF_ERROR(CheckNameIsFree(store_, node, same != nullptr));
+    if (same != nullptr && KeyOf(*same) != KeyOf(node)) Delete(*same);
+  }
+  return KeepAndShow(std::move(node));
+}
+
+void Transaction::Delete(const Node& node) {
+  DeleteAll(store_.Linked<Service>(By::kNode, KeyOf(node)));
+  DeleteAll(store_.Linked<Check>(By::kNode, KeyOf(node)));
+  DeleteAll(store_.Linked<Session>(By::kNode, KeyOf(node)));
+  if (const Note* coordinate = store_.Find<Note>(kCoordinateNote + KeyOf(node))) Drop(*coordinate);
+  Drop(node);
+}
+
+Status Transaction::Set(Service service) {
+  RETURN_IF_ERROR(NeedNode(store_, service.node));
+  if (service.id.empty()) return Status::InvalidArgument("failed inserting service: object missing primary index");
+  return KeepAndShow(std::move(service));
+}
+
+void Transaction::Delete(const Service& service) {
+  DeleteAll(store_.Linked<Check>(By::kInstance, KeyOf(service)));
+  Drop(service);
+}
+
+Status Transaction::Set(Check check) {
+  RETURN_IF_ERROR(NeedNode(store_, check.node));
+  if (check.status.empty()) check.status = kCritical;
+  if (!check.service_id.empty()) {
+    const Service* service = store_.Find<Service>(OnNode(check.node, check.service_id));
+    if (service == nullptr) return Status::NotFound("Missing service registration");
+    check.service_name = service->name;
+    check.service_tags = service->tags;
+  }
+  if (check.id.empty()) return Status::InvalidArgument("failed inserting check: object missing primary index");
+  results_.Show(Settle(std::move(check)));
+  return {};
+}
+
+const Check& Transaction::Settle(Check check) {
+  if (check.status == kCritical) DeleteAll(store_.Linked<Session>(By::kCheck, KeyOf(check)));
+  Wind(check);
+  return Keep(std::move(check));
+}
+
+void Transaction::Wind(const Check& check) {
+  const std::string key = KeyOf(check);
+  Arm(Timed::kCheck, key, check.definition.ttl_ns);
+  const bool failing = check.status == kCritical && !check.service_id.empty();
+  const std::uint64_t patience_ns = failing ? check.definition.deregister_after_ns : 0;
+  const bool runs = store_.Find<Timer>(TimerOf(Timed::kCriticalService, key)) != nullptr;
+  if (runs != (patience_ns != 0)) Arm(Timed::kCriticalService, key, patience_ns);
+}
+
+Status Transaction::RunOwn(Verb verb, Check check) {
+  const std::string key = KeyOf(check);
+  const Check* old = store_.Find<Check>(key);
+  switch (verb) {
+    case Verb::kRedefine:
+      if (old != nullptr) {
+        check.status = old->status;
+        check.output = old->output;
+      }
+      return Set(std::move(check));
+    case Verb::kReport:
+      if (old != nullptr) {
+        Check reported = *old;
+        reported.status = std::move(check.status);
+        reported.output = std::move(check.output);
+        results_.Show(Settle(std::move(reported)));
+      }
+      return {};
+    case Verb::kRenew:
+      if (old != nullptr && store_.Find<Timer>(TimerOf(Timed::kCheck, key)) != nullptr) Wind(*old);
+      return {};
+    default:
+      return NoSuchOperation();
+  }
+}
+
+void Transaction::ExpireCheck(Timed what, const Check& check) {
+  if (what == Timed::kCriticalService) {
+    if (const Service* service = store_.Find<Service>(OnNode(check.node, check.service_id))) Delete(*service);
+    return;
+  }
+  Check expired = check;
+  expired.status = kCritical;
+  if (!check.output.starts_with("TTL expired")) {
+    expired.output =
+        check.output.empty() ? "TTL expired" : "TTL expired (last output before timeout follows): " + check.output;
+  }
+  Arm(Timed::kCheck, KeyOf(Settle(std::move(expired))), 0);
+}
+
+void Transaction::Delete(const Check& check) {
+  DeleteAll(store_.Linked<Session>(By::kCheck, KeyOf(check)));
+  Drop(check);
+}
+
+Status Transaction::Set(Event event) {
+  if (store_.count<Event>() >= kEventsKept) Drop(*store_.All<Event>().begin());
+  return KeepAndShow(std::move(event));
+}
+
+Status Transaction::Set(PreparedQuery query) {
+  if ((!query.name.empty() || !query.template_type.empty()) && AnotherHas(store_, query, Lower(query.name))) {
+    return Status::InvalidArgument(query.name.empty() ? "a query template with an empty name already exists"
+                                                      : "name '" + query.name + "' aliases an existing query name");
+  }
+  if (store_.Find<PreparedQuery>(Lower(query.name)) != nullptr) {
+    return Status::InvalidArgument("name '" + query.name + "' aliases an existing query ID");
+  }
+  if (!query.session.empty() && store_.Find<Session>(Lower(query.session)) == nullptr) {
+    return Status::InvalidArgument("invalid session " + Quote(query.session));
+  }
+  return KeepAndShow(std::move(query));
+}
+
+Status Transaction::Set(Policy policy) {
+  if (AnotherHas(store_, policy, Lower(policy.name))) {
+    return Status::InvalidArgument("Invalid Policy: A Policy with Name " + Quote(policy.name) + " already exists");
+  }
+  return KeepAndShow(std::move(policy));
+}
+
+Status Transaction::Set(Role role) {
+  if (AnotherHas(store_, role, Lower(role.name))) {
+    return Status::InvalidArgument("Invalid Role: A Role with Name " + Quote(role.name) + " already exists");
+  }
+  return KeepAndShow(std::move(role));
+}
+
+Status Transaction::Set(Token token) {
+  if (AnotherHas(store_, token, token.secret))
+    return Status::InvalidArgument("Invalid Token: SecretID is already in use");
+  Wind(token);
+  return KeepAndShow(std::move(token));
+}
+
+// The port refuses it by the calendar; this only tidies up, and never earlier.
+void Transaction::Wind(const Token& token) {
+  const auto life_ns = static_cast<std::uint64_t>(token.expires_ns) - static_cast<std::uint64_t>(token.created_ns);
+  Arm(Timed::kToken, KeyOf(token), token.expires_ns == 0 ? 0 : life_ns);
+}
+
+Status Transaction::Set(Note note) {
+  return KeepAndShow(std::move(note));
+}
+
+}  // namespace quorate::coord::consul

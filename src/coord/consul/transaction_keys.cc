@@ -1,0 +1,107 @@
+// Transaction: keys, their locks, and sessions.
+#include <algorithm>
+
+#include "base/bug.h"
+#include "coord/consul/transaction.h"
+
+namespace quorate::coord::consul {
+namespace {
+
+constexpr std::uint64_t kLockDelayMaxNs = 60'000'000'000;
+
+}  // namespace
+
+// Locks are advisory: whoever writes leaves the holder, and as in Consul the count of holders begins anew.
+Status Transaction::Set(Entry entry) {
+  const Entry* old = store_.Find<Entry>(entry.key);
+  entry.session = old == nullptr ? "" : old->session;
+  entry.lock_index = 0;
+  return KeepAndShow(std::move(entry));
+}
+
+Status Transaction::RunOwn(Verb verb, Entry entry) {
+  if (verb == Verb::kDeleteTree) {
+    DeleteAll(store_.All<Entry>(entry.key));
+    return {};
+  }
+  if (verb != Verb::kLock && verb != Verb::kUnlock) return NoSuchOperation();
+  if (entry.session.empty()) return Status::InvalidArgument("missing session");
+  if (verb == Verb::kLock) return Lock(std::move(entry));
+  const Entry* old = store_.Find<Entry>(entry.key);
+  if (old == nullptr || (old->session != entry.session && !QUORATE_BUG(consul_anybody_releases))) {
+    return Declined("failed to unlock " + Title(entry) + ", lock isn't held, or is held by another session");
+  }
+  entry.session.clear();
+  entry.lock_index = old->lock_index;
+  return KeepAndShow(std::move(entry));
+}
+
+Status Transaction::Lock(Entry entry) {
+  if (store_.Find<Session>(Lower(entry.session)) == nullptr) {
+    return Status::InvalidArgument("invalid session " + Quote(entry.session));
+  }
+  entry.lock_index = 1;
+  if (const Entry* old = store_.Find<Entry>(entry.key)) {
+    const bool holds = old->session == entry.session;
+    if (!holds && !old->session.empty()) return Declined("failed to lock " + Title(entry) + ", lock is already held");
+    entry.lock_index = old->lock_index + (holds ? 0 : 1);
+  }
+  return KeepAndShow(std::move(entry));
+}
+
+// As in Consul, these failures come before all others.
+Outcome Transaction::Delayed(const Operations& operations) const {
+  Outcome outcome;
+  for (std::uint32_t at = 0; at < operations.size(); ++at) {
+    if (operations[at].verb != Verb::kLock) continue;
+    const Entry entry = Unpack<Entry>(operations[at].record).value_or(Entry());
+    const Timer* delay = store_.Find<Timer>(TimerOf(Timed::kLockDelay, entry.key));
+    if (delay == nullptr || delay->due_ns <= now_ns_) continue;
+    outcome.failures.push_back({at, "failed to lock " + Title(entry) + " due to lock delay", true});
+  }
+  return outcome;
+}
+
+Status Transaction::Set(Session session) {
+  if (store_.Find<Node>(Lower(session.node)) == nullptr) return Status::NotFound("Missing node registration");
+  for (const Texts* checks : {&session.checks, &session.node_checks, &session.service_checks}) {
+    for (const std::string& id : *checks) {
+      const Check* check = store_.Find<Check>(OnNode(session.node, id));
+      if (check == nullptr) return Status::NotFound("Missing check '" + id + "' registration");
+      if (check->status == kCritical) return Status::FailedPrecondition("Check '" + id + "' is in critical state");
+    }
+  }
+  Wind(session);
+  return KeepAndShow(std::move(session));
+}
+
+Status Transaction::RunOwn(Verb verb, const Session& session) {
+  if (verb != Verb::kRenew) return NoSuchOperation();
+  if (const Session* found = store_.Find<Session>(KeyOf(session))) {
+    Wind(*found);
+    results_.Show(*found);
+  }
+  return {};
+}
+
+// Clients count on the factor: they ask for half of what they want.
+void Transaction::Wind(const Session& session) {
+  Arm(Timed::kSession, KeyOf(session), session.ttl_ns * (QUORATE_BUG(consul_session_ends_at_its_ttl) ? 1 : 2));
+}
+
+void Transaction::Delete(const Session& session) {
+  Drop(session);
+  for (const Entry* held : Listed(store_.Linked<Entry>(By::kSession, KeyOf(session)))) {
+    if (!session.deletes || !QUORATE_BUG(consul_deleted_key_has_no_delay)) {
+      Arm(Timed::kLockDelay, held->key, std::min(session.lock_delay_ns, kLockDelayMaxNs));
+    }
+    if (session.deletes) {
+      Drop(*held);
+    } else {
+      Keep(Entry{held->key, held->value, held->flags, {}, held->lock_index});
+    }
+  }
+  DeleteAll(store_.Linked<PreparedQuery>(By::kSession, KeyOf(session)));
+}
+
+}  // namespace quorate::coord::consul

@@ -1,0 +1,40 @@
+// Records from Consul's JSON, as clients send it and as Consul answers it, indexes included.
+//
+// For the API, the agent and the import. Plain functions. What has the wrong type is told to the value's Input.
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "frontend/consul/input.h"
+
+namespace quorate::frontend::consul {
+
+Entry ParseEntry(Value json);
+Session ParseSession(Value json);  // no defaults
+Node ParseNode(Value json);
+Service ParseService(Value json);  // without its node
+Check ParseCheck(Value json);
+PreparedQuery ParseQuery(Value json);
+Policy ParsePolicy(Value json);
+// A link that has a name and no id comes as kByName and that name.
+inline constexpr char kByName = '=';
+Role ParseRole(Value json);
+Token ParseToken(Value json);
+
+// The bodies of /v1/agent/service/register and /v1/agent/check/register, checked, with ids and names filled in, and
+// without a node.
+struct Registration {
+  Service service;
+  std::vector<Check> checks;
+};
+Result<Registration> ParseAgentService(std::string_view body);
+Result<Check> ParseAgentCheck(std::string_view body);
+
+// Empty, or what is wrong in Consul's words.
+std::string FaultOfMeta(const Pairs& meta);
+bool IsAnyAddress(std::string_view address);
+bool IsStatus(std::string_view status);
+std::string TypeOf(const Definition& definition);
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,75 @@
+// Rights: what a token may do, by the rules of its policies. Authority: whose token a secret is.
+//
+// Asked by the API and by DNS. Thread rule: the group's executor thread.
+//
+// An exact rule goes before the longest prefix, and that before the default. Of two rules about the same, deny wins,
+// else the wider.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "coord/consul/instances.h"
+#include "env/clock.h"
+#include "frontend/consul/options.h"
+#include "frontend/consul/rules.h"
+
+namespace quorate::frontend::consul {
+
+inline constexpr char kManagementPolicy[] = "00000000-0000-0000-0000-000000000001";
+inline constexpr char kAnonymousToken[] = "00000000-0000-0000-0000-000000000002";
+inline constexpr char kAnonymousSecret[] = "anonymous";
+inline constexpr char kBootstrapNote[] = "bootstrap";
+inline constexpr char kHiddenSecret[] = "<hidden>";
+
+Status Denied(const std::string& why = {});
+Status AclNotFound();
+
+class Rights {
+ public:
+  explicit Rights(bool allow) : allow_(allow) {}
+  void Add(const Rule& rule);
+
+  bool May(Level level, Resource resource, std::string_view name = {}) const;
+  bool Reads(Resource resource, std::string_view name = {}) const { return May(Level::kRead, resource, name); }
+  bool Writes(Resource resource, std::string_view name = {}) const { return May(Level::kWrite, resource, name); }
+  bool WritesTree(std::string_view prefix) const;
+  bool Sees(const Instance& instance) const;
+  bool Sees(const Check& check) const;
+
+ private:
+  using Levels = std::map<std::string, Level, std::less<>>;
+  struct Rules {
+    Levels exact, prefixes;
+  };
+
+  bool allow_;
+  std::map<Resource, Rules> rules_;
+};
+
+class Authority {
+ public:
+  Authority(const Options& options, const env::Clock& clock);
+
+  // The empty secret is the default token, or the anonymous one. Without ACLs everybody may do everything.
+  Result<std::shared_ptr<const Rights>> RightsOf(const Store& store, std::string_view secret);
+  const Token* TokenOf(const Store& store, std::string_view secret) const;  // null: none, or expired
+  bool IsExpired(const Token& token) const;
+  void SetDefaultToken(std::string secret) { default_token_ = std::move(secret); }
+
+ private:
+  void Grant(const Store& store, const Grants& grants, Rights* rights) const;
+
+  const Options& options_;
+  const env::Clock& clock_;
+  std::string default_token_;
+  std::shared_ptr<Rights> all_;
+  std::map<std::string, std::shared_ptr<const Rights>> known_;  // by accessor
+  Index known_at_ = 0;
+};
+
+}  // namespace quorate::frontend::consul
