@@ -1,0 +1,74 @@
+// Transactions: all that a node does for transactions across spaces. It runs those that it is asked for, and where it
+// leads a space it ends what others have left there. Why so: docs/design/transactions.md.
+//
+// Made by the server and the simulator, on every node; it has its own timer. Thread rule: the home thread. It is
+// destroyed before the fleet and the spaces; until then every call is answered once, and never from inside.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "base/result.h"
+#include "coord/spaces.h"
+#include "txn/ledger.h"
+#include "txn/transaction.h"
+
+namespace quorate::fleet {
+
+class Fleet;
+
+// Since the node's start.
+struct TransactionCounts {
+  std::uint64_t committed = 0, read_only = 0, repeated = 0, refused = 0, unknown = 0;  // by their answers
+  std::uint64_t retries = 0;   // further attempts, mostly after conflicts
+  std::uint64_t resolved = 0;  // parts that were ended for another
+  // Now, in the spaces that it leads:
+  std::uint64_t held = 0, oldest_held_ms = 0;
+};
+
+// For a backup: while it is closed, its spaces have every transaction whole or not at all.
+struct Gate {
+  std::uint64_t id = 0;
+  std::vector<GroupId> groups;
+};
+
+class Transactions {
+ public:
+  using Answered = std::function<void(Result<txn::TransactionAnswer>)>;
+
+  Transactions(Fleet& fleet, coord::Spaces& spaces);
+  ~Transactions();
+  Transactions(const Transactions&) = delete;
+  Transactions& operator=(const Transactions&) = delete;
+
+  // After an error of which coord::MayHaveHappened, the same id tells; after any other this call has changed nothing.
+  // ALREADY_EXISTS: the id was used for something else. The number of operations and bytes is the caller's to bound.
+  void Run(txn::Transaction transaction, Answered done);
+
+  // ---- with databases. Both may be repeated, at any node.
+  // Has the parts hold their keys until the record, which must be open, has an outcome. They have no `failure`. Unless
+  // the answer is `succeeded`, the caller must abort the record.
+  void Prepare(txn::RecordName record, std::vector<txn::Part> parts, std::uint64_t deadline_ns, Answered done);
+  // Reads the record's outcome, and carries it out in these spaces; kOpen and kExpired: nothing was done. It needs no
+  // rights: the spaces do the same by themselves a second later, and abort a record that is past its limit.
+  void Finish(txn::RecordName record, std::vector<GroupId> groups, std::function<void(Result<txn::Outcome>)> done);
+
+  // Of all spaces, also those without a quorum. In the server's name: it shows keys.
+  void List(std::function<void(txn::HeldParts)> done);
+  const TransactionCounts& counts() const;
+
+  // ---- backups: close, pin each space behind a read barrier, open.
+  // New transactions across these spaces wait; done when those under way have ended. After `limit_ms`, a minute at
+  // most, it opens by itself. After an error it is open.
+  void CloseGate(std::vector<GroupId> groups, std::uint64_t limit_ms, std::function<void(Result<Gate>)> done);
+  // Not ok: it may have opened before, and what was pinned is no backup.
+  void OpenGate(const Gate& gate, std::function<void(Status)> done);
+
+ private:
+  struct Parts;
+  std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace quorate::fleet
