@@ -139,8 +139,10 @@ struct LogLoaded {  // the answer to Ready::load_log; empty entries = not there 
   LogIndex first;
   std::vector<Entry> entries;
 };
-struct Quiesce {};  // the host sees no work for this group and would stop ticking it
-struct Wake {};     // ticks go on
+struct Quiesce {                     // the host sees no work for this group and would stop ticking it
+  std::vector<ReplicaId> away = {};  // without a link: they do not count, and the host wakes it when they are back
+};
+struct Wake {};  // ticks go on
 
 using Event =
     std::variant<Receive, Tick, LinkUp, LinkDown, LinkRefused, Persisted, Applied, Propose, ReadBarrier, ChangeMembers,

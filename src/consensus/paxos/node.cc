@@ -286,7 +286,8 @@ void Node::On(Propose event) {
   proposer_.Enqueue({EntryKind::kCommand, event.origin, std::move(event.command)});
 }
 
-void Node::On(const Quiesce&) {
+void Node::On(const Quiesce& event) {
+  away_ = event.away;
   out_.may_quiesce = MayQuiesce();
 }
 
@@ -309,7 +310,8 @@ bool Node::MayQuiesce() const {
   const auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr || leader->transfer || leader->reads.waiting() || leader->reads.confirming()) return false;
   if (proposer_.HasNext() || proposer_.next() != chosen.Next()) return false;
-  return std::all_of(leader->peers.begin(), leader->peers.end(), [chosen](const auto& peer) {
+  return std::all_of(leader->peers.begin(), leader->peers.end(), [this, chosen](const auto& peer) {
+    if (std::ranges::count(away_, peer.first) != 0) return true;
     return peer.second.replicating() && peer.second.match() == chosen && peer.second.told() == chosen;
   });
 }

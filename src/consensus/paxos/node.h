@@ -150,7 +150,7 @@ class Node final : public Core {
   void On(SnapshotReceived event);
   void On(const SnapshotSent& event);
   void On(LogLoaded event);
-  void On(const Quiesce&);
+  void On(const Quiesce& event);
   void On(const Wake&);
   void GoOn();  // what follows from any event
   void Dispatch(ReplicaId from, Message message);
@@ -278,6 +278,7 @@ class Node final : public Core {
   ForwardedReads forwarded_;
   std::set<ReplicaId> refused_;  // peers at whose address nobody listened when last tried
   Ready out_;                    // what events have queued for the next Ready
+  std::vector<ReplicaId> away_;  // of the Quiesce that out_ answers
   Traces traces_;
 };
 

@@ -217,7 +217,8 @@ void Node::On(Propose event) {
   AppendOwn(EntryKind::kCommand, event.origin, std::move(event.command));
 }
 
-void Node::On(const Quiesce&) {
+void Node::On(const Quiesce& event) {
+  away_ = event.away;
   out_.may_quiesce = MayQuiesce();
 }
 
@@ -240,7 +241,8 @@ bool Node::MayQuiesce() const {
   }
   const auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr || leader->transfer || leader->reads.waiting() || leader->reads.confirming()) return false;
-  return std::all_of(leader->peers.begin(), leader->peers.end(), [last](const auto& peer) {
+  return std::all_of(leader->peers.begin(), leader->peers.end(), [this, last](const auto& peer) {
+    if (std::ranges::count(away_, peer.first) != 0) return true;
     return peer.second.replicating() && peer.second.match() == last && peer.second.commit_told() == last;
   });
 }

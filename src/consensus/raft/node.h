@@ -130,7 +130,7 @@ class Node final : public Core {
   void On(SnapshotReceived event);
   void On(const SnapshotSent& event);
   void On(LogLoaded event);
-  void On(const Quiesce&);
+  void On(const Quiesce& event);
   void On(const Wake&);
   void Dispatch(ReplicaId from, Message message);
   bool IsPossible(ReplicaId from, const Message& message) const;
@@ -236,6 +236,7 @@ class Node final : public Core {
   ForwardedReads forwarded_;
   std::set<ReplicaId> refused_;  // peers at whose address nobody listened when last tried
   Ready out_;                    // what events have queued for the next Ready
+  std::vector<ReplicaId> away_;  // of the Quiesce that out_ answers
   Reported reported_;
   Watermarks before_;
   Counters counters_;

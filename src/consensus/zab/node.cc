@@ -228,7 +228,8 @@ void Node::On(consensus::Propose event) {
   AppendOwn(EntryKind::kCommand, event.origin, std::move(event.command));
 }
 
-void Node::On(const Quiesce&) {
+void Node::On(const Quiesce& event) {
+  away_ = event.away;
   out_.may_quiesce = MayQuiesce();
 }
 
@@ -255,7 +256,7 @@ bool Node::MayQuiesce() const {
   if (leading->reads.waiting() || leading->reads.confirming()) return false;
   const std::vector<ReplicaId> all = AllReplicas(members());
   return std::all_of(all.begin(), all.end(), [&](ReplicaId one) {
-    if (one == options_.self) return true;
+    if (one == options_.self || std::ranges::count(away_, one) != 0) return true;
     const auto found = leading->sessions.find(one);
     return found != leading->sessions.end() && found->second.stage == Stage::kActive && found->second.match == last &&
            found->second.commit_told == last;

@@ -127,7 +127,7 @@ class Node final : public Core {
   void On(SnapshotReceived event);
   void On(const SnapshotSent& event);
   void On(LogLoaded event);
-  void On(const Quiesce&);
+  void On(const Quiesce& event);
   void On(const Wake&);
   bool IsPossible(const Message& message) const;
   void Dispatch(ReplicaId from, Message message);
@@ -275,7 +275,8 @@ class Node final : public Core {
   Delivery delivery_;
   ForwardedReads forwarded_;
   Memory memory_;
-  Ready out_;  // what events have queued for the next Ready
+  Ready out_;                    // what events have queued for the next Ready
+  std::vector<ReplicaId> away_;  // of the Quiesce that out_ answers
   Reported reported_;
   Watermarks before_;
 };
