@@ -48,6 +48,7 @@ void Driver::Pump() {
 }
 
 void Driver::Act(consensus::Ready ready) {
+  listener_.OnReady(ready.may_quiesce);
   if (ready.leadership) {
     env_.machine.OnLeadership(*ready.leadership, env_.clock.MonotonicNs());
     listener_.OnLeadership(*ready.leadership);

@@ -46,6 +46,7 @@ class DriverListener {
   virtual void OnForgetful(ReplicaId peer) = 0;      // consensus::Ready::forgetful
   virtual void OnFailure(const Status& status) = 0;  // the machine cannot go on
   virtual void BeforePump() = 0;                     // last moment to step events of this turn
+  virtual void OnReady(bool /*may_quiesce*/) {}      // the core has something to say
   virtual void AfterPump(LogIndex applied) = 0;
 };
 

@@ -14,6 +14,7 @@
 #include "replica/peers.h"
 #include "replica/proposals.h"
 #include "replica/reads.h"
+#include "replica/sleep.h"
 #include "replica/snapshots.h"
 
 namespace quorate::replica {
@@ -49,7 +50,7 @@ struct Beginning {
   std::vector<std::pair<LogIndex, std::uint64_t>> applied;  // entries of the log that are executed, and their sizes
 };
 
-class GroupImpl final : public Group, private DriverListener, private SnapshotHost {
+class GroupImpl final : public Group, private DriverListener, private SnapshotHost, private Sleeper {
  public:
   GroupImpl(GroupOptions options, DriverEnv env, std::unique_ptr<consensus::Core> core, LogIndex log_start,
             Incarnation incarnation)
@@ -96,6 +97,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       env_.executor.Post([done = std::move(done)] { done(Fate::kNotReady); });
       return;
     }
+    ++read_barriers_;
+    sleep_.Wake();
     reads_.Add(Deadline(deadline_ns), std::move(done));
     driver_.SchedulePump();
   }
@@ -112,9 +115,26 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       env_.executor.Post([fate = *at_once, done = std::move(done)] { done(fate); });
       return;
     }
+    sleep_.Wake();
     transfer_ = Transfer{to, Deadline(deadline_ns), std::move(done)};
     driver_.Step(consensus::TransferLeadership{to});
   }
+  void Wake() override { sleep_.Wake(); }
+
+  void ReleaseAll() override {
+    const LogIndex flushed = QUORATE_BUG(replica_quiet_log_released) ? env_.machine.applied() : env_.machine.flushed();
+    const LogIndex before = release_.start();
+    if (MayRelease() && flushed > before)
+      Release(before, release_.DecideAll(flushed, SlowestLive(), snapshots_->under_way()));
+  }
+
+  void Abandon() override {
+    proposals_.FailAllSent(Fate::kLeaderLost);
+    proposals_.Expire(UINT64_MAX);
+    reads_.FailAll(Fate::kNoLeader);
+    if (transfer_) EndTransfer(Fate::kLeaderLost);
+  }
+
   GroupStatus status() const override {
     GroupStatus status;
     status.leadership = leadership_;
@@ -127,6 +147,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     status.apply_queue_bytes = driver_.queue().bytes();
     status.log_first = release_.start().Next();
     status.snapshots_installed = driver_.installer().installed();
+    status.read_barriers = read_barriers_;
+    status.asleep = sleep_.asleep();
     if (snapshots_ != nullptr) {
       const SnapshotTraffic traffic = snapshots_->traffic();
       status.snapshot_bytes_sent = traffic.bytes_sent;
@@ -165,12 +187,14 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) override {
     peers_.LinkUp(peer);
     driver_.SetLink(peer, link);
+    sleep_.OnLinkChanged(peer);
     driver_.Step(consensus::LinkUp{peer, link, incarnation});
   }
   void OnLinkDown(ReplicaId peer, LinkId link) override {
     // What was sent on the link may or may not have arrived: the outcome is unknown and is never tried again here.
     peers_.LinkDown(peer, env_.clock.MonotonicNs());
     driver_.SetLink(peer, LinkId());
+    sleep_.OnLinkChanged(peer);
     proposals_.FailSentTo(peer, Fate::kLeaderLost);
     driver_.Step(consensus::LinkDown{peer, link});
     if (snapshots_ != nullptr) snapshots_->OnLinkDown(peer);
@@ -217,6 +241,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     driver_.Step(consensus::Receive{peer, link, std::move(message.payload)});
   }
   void OnMessage(ReplicaId peer, LinkId, const ForwardedProposal& message) {
+    sleep_.Wake();
     if (!IsOwn(message.origin, peer) || peers_.IsRepeat(message.origin)) return;
     if (!Leads()) {
       Refuse(message.origin, consensus::FailureReason::kNotLeader);
@@ -259,8 +284,12 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     RefusedAt(message.proposal, message.reason, message.why);
   }
   void OnMessage(ReplicaId peer, LinkId, const SnapshotFrame& message) {
+    sleep_.Wake();
     if (snapshots_ != nullptr && !snapshots_->OnFrame(peer, message.payload)) ++messages_dropped_;
   }
+  void OnMessage(ReplicaId peer, LinkId, Lull) { sleep_.OnLull(peer); }
+  void OnMessage(ReplicaId, LinkId, Rouse) { sleep_.Wake(); }
+
   bool IsOwn(const consensus::Origin& origin, ReplicaId peer) {
     const bool own = origin.replica == peer;
     if (!own) ++messages_dropped_;
@@ -269,6 +298,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
 
   // ---- DriverListener: what the core decided
   void OnDecided(const std::vector<consensus::Entry>& decided) override {
+    sleep_.Wake();
     for (const consensus::Entry& entry : decided) {
       release_.Note(entry.index, entry.payload.size() + ApplyQueue::kEntryOverheadBytes);
     }
@@ -316,6 +346,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void OnFailure(const Status& status) override {
     if (options_.on_failure) options_.on_failure(status);
   }
+  void OnReady(bool may_quiesce) override { sleep_.OnReady(may_quiesce); }
+
   void BeforePump() override {
     Dispatch();
     if (const std::optional<ReadId> round = reads_.BeginRound(env_.clock.MonotonicNs())) {
@@ -333,6 +365,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     } else {
       reads_.ServeUpTo(applied);
     }
+    sleep_.AfterPump();
   }
 
   struct Executed {  // of this member's clients, in this turn
@@ -354,6 +387,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     env_.executor.Post([fate, done = std::move(done)] { done(ProposeResult{fate, {}, nullptr}); });
   }
   void Admit(WaitingProposal proposal) {
+    sleep_.Wake();
     if (proposals_.Admit(proposal)) {
       driver_.SchedulePump();
     } else {
@@ -439,7 +473,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void Drop(const consensus::Origin& origin, Why why) {
     Send(origin.replica, ProposalRefused{origin.incarnation, origin.proposal, consensus::FailureReason::kDropped, why});
   }
-  void Send(ReplicaId to, const PeerMessage& message) {
+  void Send(ReplicaId to, const PeerMessage& message) override {
     env_.transport.Send(to, EncodePeerMessage(options_.group, message));
   }
 
@@ -507,15 +541,22 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     }
     return slowest;
   }
+  bool MayRelease() const {
+    return snapshots_ != nullptr && !driver_.installer().installing() && !MayBeginInstalling();
+  }
+
   void ReleaseLog() {
-    if (snapshots_ == nullptr || driver_.installer().installing() || MayBeginInstalling()) return;
+    if (!MayRelease()) return;
     const LogIndex flushed =
         QUORATE_BUG(replica_release_above_flushed) ? env_.machine.applied() : env_.machine.flushed();
     if (!release_.Worth(flushed)) return;
     const LogIndex before = release_.start();
     const std::optional<LogRelease::Point> point = release_.Decide(flushed, SlowestLive(), snapshots_->under_way());
-    if (!point) return;
-    env_.log.Release(options_.group, driver_.core().MetaAt(point->covered), point->keep_from);
+    if (point) Release(before, *point);
+  }
+
+  void Release(LogIndex before, const LogRelease::Point& point) {
+    env_.log.Release(options_.group, driver_.core().MetaAt(point.covered), point.keep_from);
     if (release_.start() > before) {
       driver_.Step(consensus::SnapshotTaken{driver_.core().MetaAt(release_.start())});
     }
@@ -527,13 +568,35 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     const std::uint64_t latest = env_.clock.MonotonicNs() + options_.request_timeout_ns;
     return deadline_ns == 0 || deadline_ns > latest ? latest : deadline_ns;
   }
+  // Groups that sleep are many. They tick at the same moments, which is one wake-up and one write to each peer for all.
   void ScheduleTick() {
-    clockwork_.timer = env_.executor.After(options_.tick_ns, [this] { OnTick(); });
+    const std::uint64_t into = options_.sleep_after_ticks == 0 ? 0 : env_.clock.MonotonicNs() % options_.tick_ns;
+    const std::uint64_t left = options_.tick_ns - into;
+    clockwork_.timer =
+        env_.executor.After(4 * left < options_.tick_ns ? left + options_.tick_ns : left, [this] { OnTick(); });
+  }
+
+  const consensus::Leadership& leadership() const override { return leadership_; }
+
+  bool IsIdle() const override {
+    return proposals_.size() == 0 && reads_.size() == 0 && dispatch_.forwarded.empty() && !transfer_ &&
+           !driver_.installer().installing() && (!options_.may_sleep || options_.may_sleep());
+  }
+
+  void OnSleep(bool asleep) override {
+    if (asleep) {
+      // A quiet group never writes enough for its next release, which would take the file of a snapshot along.
+      if (standing_.arrived && MayRelease()) snapshots_->RemoveUpTo(env_.machine.flushed());
+      return env_.executor.Cancel(clockwork_.timer);
+    }
+    ScheduleTick();
+    if (options_.on_wake) options_.on_wake();
   }
   void OnTick() {
     if (++clockwork_.ticks % kTicksBetweenSweeps == 0) Sweep(env_.clock.MonotonicNs());
     dispatch_.refused = false;
     driver_.Step(consensus::Tick{});
+    sleep_.OnTick();
     ScheduleTick();
   }
   void Sweep(std::uint64_t now) {
@@ -563,7 +626,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   Dispatching dispatch_;
   LogIndex applied_seen_;
   std::uint64_t messages_dropped_ = 0;
+  std::uint64_t read_barriers_ = 0;
   Clockwork clockwork_;
+  Sleep sleep_{options_.core.self, options_.sleep_after_ticks, driver_, *this};
   std::unique_ptr<Snapshots> snapshots_;
 };
 

@@ -81,6 +81,11 @@ struct GroupOptions {
   std::uint64_t log_release_step_bytes = 8 << 20;  // less than this is not worth a record in the log
   std::uint64_t liveness_ns = 60'000'000'000;      // a peer without a link for this long pins nothing
 
+  // ---- replica/sleep.h
+  std::uint64_t sleep_after_ticks = 0;  // without work; 0: it never sleeps
+  std::function<bool()> may_sleep;      // may be empty
+  std::function<void()> on_wake;        // the same
+
   // Makes what sends, receives and loads snapshots; empty: none are, and the log is never released.
   std::function<std::unique_ptr<Snapshots>(SnapshotHost& host, StateMachine& machine)> make_snapshots;
 
@@ -111,11 +116,13 @@ struct GroupStatus {
   std::uint64_t snapshot_bytes_received = 0;
   std::uint64_t snapshot_sending_ns = 0;  // SnapshotTraffic::sending_ns
   std::uint64_t snapshots_installed = 0;
+  std::uint64_t read_barriers = 0;  // asked for, since the start
+  bool asleep = false;
 };
 
 class Group : public env::TransportListener {
  public:
-  // `log`, `transport`, `machine` outlive the group. Frames of other groups are not this group's: server/ dispatches by
+  // `log`, `transport`, `machine` outlive the group. Frames of other groups are not this group's: fleet/ dispatches by
   // group id.
   static Result<std::unique_ptr<Group>> Start(GroupOptions options, wal::Log& log, env::Transport& transport,
                                               env::Executor& executor, const env::Clock& clock, StateMachine& machine);
@@ -132,6 +139,12 @@ class Group : public env::TransportListener {
   // kApplied: `to` leads. kNoLeader: this member does not lead. kRefused: `to` is no voter, or a transfer is under way.
   // kLeaderLost: a third one leads. kTimedOut: at the deadline this member still leads, or nobody is known to.
   virtual void TransferLeadership(ReplicaId to, std::uint64_t deadline_ns, std::function<void(Fate)> done) = 0;
+  virtual void Wake() = 0;
+  // Lets go of all the log that is flushed, however little, but for what a live follower lacks.
+  virtual void ReleaseAll() = 0;
+  // Answers all who wait, as if their time were over: this member is about to end.
+  virtual void Abandon() = 0;
+
   virtual GroupStatus status() const = 0;
   virtual const consensus::Membership& membership() const = 0;     // in force: as of the newest entry in the log
   virtual std::map<ReplicaId, PeerProgress> progress() const = 0;  // of the others; empty unless this member leads

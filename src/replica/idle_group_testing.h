@@ -17,6 +17,9 @@ class IdleGroup : public Group {
   void ReadBarrier(std::uint64_t, std::function<void(Fate)>) override {}
   void ChangeMembers(consensus::Membership, std::uint64_t, std::function<void(Fate)>) override {}
   void TransferLeadership(ReplicaId, std::uint64_t, std::function<void(Fate)>) override {}
+  void Wake() override {}
+  void ReleaseAll() override {}
+  void Abandon() override {}
   GroupStatus status() const override { return now; }
   const consensus::Membership& membership() const override { return members; }
   std::map<ReplicaId, PeerProgress> progress() const override { return peers; }

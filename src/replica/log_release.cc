@@ -26,13 +26,26 @@ bool LogRelease::Worth(LogIndex flushed) const {
 
 std::optional<LogRelease::Point> LogRelease::Decide(LogIndex flushed, std::optional<LogIndex> slowest,
                                                     std::optional<SnapshotsUnderWay> sending) {
-  LogIndex gone = std::min(flushed, Keeping(options_.keep_always_bytes));
-  if (slowest) gone = std::min(gone, std::max(*slowest, Keeping(options_.keep_bytes)));
-  if (sending) gone = std::min(gone, std::max(sending->last, Keeping(options_.keep_bytes + sending->bytes)));
-  const Mark start = AtOrBelow(gone);
-  const std::uint64_t covered = AtOrBelow(flushed).upto;
-  if (!IsStep(covered_, covered) && !IsStep(released_, start.upto)) return std::nullopt;
-  covered_ = std::max(covered_, covered);
+  const Mark start = AtOrBelow(Unneeded(std::min(flushed, Keeping(options_.keep_always_bytes)), slowest, sending));
+  if (!IsStep(covered_, AtOrBelow(flushed).upto) && !IsStep(released_, start.upto)) return std::nullopt;
+  return Release(flushed, start);
+}
+
+LogRelease::Point LogRelease::DecideAll(LogIndex flushed, std::optional<LogIndex> slowest,
+                                        std::optional<SnapshotsUnderWay> sending) {
+  const LogIndex gone = std::max(start_, Unneeded(flushed, slowest, sending));
+  return Release(flushed, {gone, AtOrBelow(gone).upto});
+}
+
+LogIndex LogRelease::Unneeded(LogIndex upto, std::optional<LogIndex> slowest,
+                              std::optional<SnapshotsUnderWay> sending) const {
+  if (slowest) upto = std::min(upto, std::max(*slowest, Keeping(options_.keep_bytes)));
+  if (sending) upto = std::min(upto, std::max(sending->last, Keeping(options_.keep_bytes + sending->bytes)));
+  return upto;
+}
+
+LogRelease::Point LogRelease::Release(LogIndex flushed, Mark start) {
+  covered_ = std::max(covered_, AtOrBelow(flushed).upto);
   start_ = start.index;
   released_ = start.upto;
   while (!marks_.empty() && marks_.front().index <= start_) marks_.pop_front();

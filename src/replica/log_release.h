@@ -42,6 +42,8 @@ class LogRelease {
   // What may go now; the caller lets it go. `slowest`: the least that a live follower has.
   std::optional<Point> Decide(LogIndex flushed, std::optional<LogIndex> slowest,
                               std::optional<SnapshotsUnderWay> sending);
+  // The same without keep_always and steps: for a group that keeps the node's oldest segments alive.
+  Point DecideAll(LogIndex flushed, std::optional<LogIndex> slowest, std::optional<SnapshotsUnderWay> sending);
   LogIndex start() const { return start_; }  // the last entry that is gone for members that are behind
 
  private:
@@ -50,6 +52,8 @@ class LogRelease {
     std::uint64_t upto = 0;  // bytes noted up to and with it
   };
 
+  LogIndex Unneeded(LogIndex upto, std::optional<LogIndex> slowest, std::optional<SnapshotsUnderWay> sending) const;
+  Point Release(LogIndex flushed, Mark start);
   // The highest mark above which at least `kept` bytes lie.
   LogIndex Keeping(std::uint64_t kept) const;
   Mark AtOrBelow(LogIndex index) const;  // or the start

@@ -9,7 +9,15 @@ namespace quorate::replica {
 namespace {
 
 constexpr std::uint8_t kVersion = 1;
-enum Kind : std::uint8_t { kCore = 1, kForward = 2, kRefused = 3, kSnapshot = 4, kForwardChange = 5 };
+enum Kind : std::uint8_t {
+  kCore = 1,
+  kForward = 2,
+  kRefused = 3,
+  kSnapshot = 4,
+  kForwardChange = 5,
+  kLull = 6,
+  kRouse = 7
+};
 
 void PutOrigin(const consensus::Origin& origin, Writer& w) {
   w.PutId(origin.replica);
@@ -48,6 +56,8 @@ struct BodyEncoder {
     w.Put8(static_cast<std::uint8_t>(m.reason));
     if (m.why != ProposalRefused::Why::kBound) w.Put8(static_cast<std::uint8_t>(m.why));
   }
+  void operator()(const Lull&) const { w.Put8(kLull); }
+  void operator()(const Rouse&) const { w.Put8(kRouse); }
   void operator()(const SnapshotFrame& m) const {
     w.Put8(kSnapshot);
     w.PutRaw(m.payload.view());
@@ -85,6 +95,10 @@ std::optional<PeerMessage> DecodeBody(Reader& r, const Bytes& frame) {
     }
     case kSnapshot:
       return SnapshotFrame{frame.SliceOf(r.rest())};
+    case kLull:
+      return r.Done() ? std::optional<PeerMessage>(Lull{}) : std::nullopt;
+    case kRouse:
+      return r.Done() ? std::optional<PeerMessage>(Rouse{}) : std::nullopt;
     default:
       return std::nullopt;
   }
@@ -100,6 +114,11 @@ Bytes EncodePeerMessage(GroupId group, const PeerMessage& message) {
   w.PutId(group);
   std::visit(BodyEncoder{w}, message);
   return Bytes(std::move(w).Take());
+}
+
+GroupId GroupOfPeerMessage(std::string_view frame) {
+  Reader r(frame);
+  return r.Get8() == kVersion ? r.GetId<GroupId>() : GroupId();
 }
 
 std::optional<PeerMessage> DecodePeerMessage(GroupId group, const Bytes& frame) {

@@ -42,9 +42,13 @@ struct ProposalRefused {
 struct SnapshotFrame {  // snapshot_message.h
   Bytes payload;
 };
-using PeerMessage = std::variant<CoreMessage, ForwardedProposal, ForwardedChange, ProposalRefused, SnapshotFrame>;
+struct Lull {};  // sleep.h; between copies of a space only
+struct Rouse {};
+using PeerMessage =
+    std::variant<CoreMessage, ForwardedProposal, ForwardedChange, ProposalRefused, SnapshotFrame, Lull, Rouse>;
 
 Bytes EncodePeerMessage(GroupId group, const PeerMessage& message);
 std::optional<PeerMessage> DecodePeerMessage(GroupId group, const Bytes& frame);
+GroupId GroupOfPeerMessage(std::string_view frame);  // 0: it is none
 
 }  // namespace quorate::replica

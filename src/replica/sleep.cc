@@ -1,0 +1,77 @@
+#include "replica/sleep.h"
+
+#include "base/bug.h"
+#include "consensus/quorum/quorum.h"
+
+namespace quorate::replica {
+
+bool Sleep::HasLinksToAQuorum() const {
+  return consensus::Agreed<int>(group_.membership(), [this](ReplicaId voter) {
+           return voter == self_ || driver_.linked(voter) ? 1 : 0;
+         }) != 0;
+}
+
+void Sleep::OnTick() {
+  if (after_ticks_ == 0 || ++quiet_ticks_ < after_ticks_) return;
+  quiet_ticks_ = after_ticks_ / 2;  // if not now, then soon
+  if (!group_.leadership().leader) trying_ = Trying::kAlone;
+  if (group_.leadership().leader != self_) return;
+  consensus::Quiesce quiesce;
+  for (const ReplicaId member : consensus::AllReplicas(group_.membership())) {
+    if (member != self_ && !driver_.linked(member)) quiesce.away.push_back(member);
+  }
+  trying_ = Trying::kAsLeader;
+  agreed_ = false;
+  driver_.Step(std::move(quiesce));
+}
+
+void Sleep::OnLull(ReplicaId from) {
+  if (after_ticks_ == 0 || group_.leadership().leader != from) return group_.Send(from, Rouse{});
+  if (asleep_) return;
+  trying_ = Trying::kAsFollower;
+  agreed_ = false;
+  driver_.Step(consensus::Quiesce{});
+}
+
+void Sleep::Conclude() {
+  const Trying tried = std::exchange(trying_, Trying::kNot);
+  const std::optional<ReplicaId>& leader = group_.leadership().leader;
+  const bool may = tried == Trying::kAlone      ? !leader && !HasLinksToAQuorum()
+                   : tried == Trying::kAsLeader ? agreed_ && leader == self_ && HasLinksToAQuorum()
+                                                : agreed_;
+  if (!may || !group_.IsIdle()) {
+    if (tried == Trying::kAsFollower) RouseLeader();
+    return;
+  }
+  asleep_ = true;
+  group_.OnSleep(true);
+  if (tried != Trying::kAsLeader) return;
+  for (const ReplicaId member : consensus::AllReplicas(group_.membership())) {
+    if (member != self_) group_.Send(member, Lull{});
+  }
+}
+
+// A leader teaches who is back, and finds out that it has lost its quorum. To a follower only its leader matters.
+void Sleep::OnLinkChanged(ReplicaId peer) {
+  if (after_ticks_ == 0) return;
+  const std::optional<ReplicaId>& leader = group_.leadership().leader;
+  const bool back = driver_.linked(peer) && !QUORATE_BUG(replica_sleeps_through_a_return);
+  if (leader == self_ ? back || !HasLinksToAQuorum() : !leader || leader == peer) {
+    trying_ = Trying::kNot;
+    Wake();
+  }
+}
+
+void Sleep::Rise() {
+  asleep_ = false;
+  driver_.Step(consensus::Wake{});
+  group_.OnSleep(false);
+  RouseLeader();
+}
+
+void Sleep::RouseLeader() {
+  const std::optional<ReplicaId>& leader = group_.leadership().leader;
+  if (leader && leader != self_) group_.Send(*leader, Rouse{});
+}
+
+}  // namespace quorate::replica

@@ -1,0 +1,70 @@
+// Sleep: when a group that has nothing to do stops its ticks, and what makes them go on.
+//
+// A leader whose linked members have all that it has lulls them and sleeps. A follower that cannot, or wakes, rouses
+// it. A member without a leader and without links to a quorum sleeps by itself. Whatever makes the core act wakes it.
+//
+// Owned by Group. Thread rule: the executor's thread. No protocol's safety depends on ticks (without
+// Options::lease_reads), so a mistake here costs time only. That the leader's node has fallen silent a sleeper cannot
+// know: its node tells it by Group::Wake.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "replica/driver.h"
+#include "replica/peer_message.h"
+
+namespace quorate::replica {
+
+class Sleeper {
+ public:
+  virtual ~Sleeper() = default;
+  virtual const consensus::Leadership& leadership() const = 0;
+  virtual const consensus::Membership& membership() const = 0;
+  virtual bool IsIdle() const = 0;  // nothing outside the core waits for a tick
+  virtual void Send(ReplicaId to, const PeerMessage& message) = 0;
+  virtual void OnSleep(bool asleep) = 0;
+};
+
+class Sleep {
+ public:
+  // `after_ticks` without work; 0: never.
+  Sleep(ReplicaId self, std::uint64_t after_ticks, Driver& driver, Sleeper& group)
+      : self_(self), after_ticks_(after_ticks), driver_(driver), group_(group) {}
+
+  bool asleep() const { return asleep_; }
+  void Wake() {
+    quiet_ticks_ = 0;
+    if (asleep_) Rise();
+  }
+
+  void OnTick();
+  void OnLull(ReplicaId from);
+  void OnLinkChanged(ReplicaId peer);  // before the core hears of it
+  void OnReady(bool may_quiesce) {
+    agreed_ = may_quiesce;
+    if (asleep_) Wake();
+  }
+  void AfterPump() {
+    if (trying_ != Trying::kNot) Conclude();
+  }
+
+ private:
+  enum class Trying : std::uint8_t { kNot, kAsLeader, kAsFollower, kAlone };
+  void Conclude();
+  void Rise();
+  void RouseLeader();
+  bool HasLinksToAQuorum() const;
+
+  const ReplicaId self_;
+  const std::uint64_t after_ticks_;
+  Driver& driver_;
+  Sleeper& group_;
+  std::uint64_t quiet_ticks_ = 0;
+  Trying trying_ = Trying::kNot;  // in this turn
+  bool agreed_ = false;           // the core has, with its last word
+  bool asleep_ = false;
+};
+
+}  // namespace quorate::replica
