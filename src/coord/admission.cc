@@ -3,11 +3,14 @@
 #include <iterator>
 #include <string>
 
+#include "base/bug.h"
 #include "coord/auth/access.h"
 #include "coord/cluster/alarms.h"
 #include "coord/cluster/feature_level.h"
 #include "coord/errors.h"
 #include "coord/session/sessions.h"
+#include "coord/space/texts.h"
+#include "coord/space/types.h"
 
 namespace quorate::coord {
 
@@ -41,9 +44,11 @@ void Admission::TakeTurn(const Envelope& envelope) {
 }
 
 Status Admission::JudgeRead(const Identity& who, const RangeRequest& range) const {
+  if (charter_.closed) return errors::SpaceDeleted();
   return access_.CheckRead(who, range.key, range.end);
 }
 Status Admission::JudgeRead(const Identity& who, const TxnRequest& txn) const {
+  if (charter_.closed) return errors::SpaceDeleted();
   return access_.CheckReadTxn(who, txn);
 }
 
@@ -53,7 +58,10 @@ Status Admission::CheckTurn(const Envelope& envelope, const Plan&) const {
 }
 
 // The log says whose entries it holds; the envelope says whom the proposer meant.
-Status Admission::CheckGroup(const Envelope& envelope, const Plan&) const {
+Status Admission::CheckGroup(const Envelope& envelope, const Plan& plan) const {
+  if (charter_.closed && !QUORATE_BUG(fleet_deleted_space_takes_writes)) {
+    if (plan.kind().needs_agreeing_members || plan.kind().caller != Caller::kServer) return errors::SpaceDeleted();
+  }
   if (envelope.group == group_) return {};
   return Status::FailedPrecondition("quorate: the request is for group " + std::to_string(envelope.group.value) +
                                     ", and this is group " + std::to_string(group_.value));

@@ -6,7 +6,7 @@
 //
 // About a command it asks in this order (kOrder), and the first that has something against it gives the answer:
 //   turn    is it the next one of its session? Looked at first and taken last, see Rule
-//   group   was it meant for this group?
+//   group   was it meant for this group, and does that still serve clients?
 //   rights  may who asks do this, to all that it touches? Who may not learns nothing of the rest
 //   level   do all members know such commands?
 //   alarms  do they stop it?
@@ -29,11 +29,13 @@ class Access;
 class Alarms;
 class FeatureLevel;
 class Sessions;
+struct Charter;
 
 class Admission {
  public:
-  Admission(GroupId group, const Access& access, const Alarms& alarms, const FeatureLevel& level, Sessions& sessions)
-      : group_(group), access_(access), alarms_(alarms), level_(level), sessions_(sessions) {}
+  Admission(GroupId group, const Charter& charter, const Access& access, const Alarms& alarms,
+            const FeatureLevel& level, Sessions& sessions)
+      : group_(group), charter_(charter), access_(access), alarms_(alarms), level_(level), sessions_(sessions) {}
 
   // Ok: the command that came in this envelope runs now.
   Status Judge(const Envelope& envelope, const Plan& plan);
@@ -59,6 +61,7 @@ class Admission {
   Status CheckAlarms(const Envelope& envelope, const Plan& plan) const;
 
   const GroupId group_;
+  const Charter& charter_;
   const Access& access_;
   const Alarms& alarms_;
   const FeatureLevel& level_;

@@ -81,6 +81,10 @@ enum class Reason : std::uint16_t {
   kTicketOfAnother,
   kLockLimit,
   kFenced,
+  // coord/space/texts.h
+  kSpaceUnknown,
+  kSpaceDeleted,
+  kFleetChanged,
 };
 inline Reason ReasonOf(const Status& status) {
   return static_cast<Reason>(status.reason());

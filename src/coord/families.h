@@ -21,11 +21,12 @@
 #include "coord/kv/commands.h"
 #include "coord/lock/commands.h"
 #include "coord/session/commands.h"
+#include "coord/space/commands.h"
 #include "coord/znode/commands.h"
 
 namespace quorate::coord {
 
-using AllKinds =
-    decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds() + LockKinds() + ZnodeKinds() + ConsulKinds());
+using AllKinds = decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds() + LockKinds() + ZnodeKinds() +
+                          SpaceKinds() + ConsulKinds());
 
 }  // namespace quorate::coord

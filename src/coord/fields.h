@@ -56,6 +56,9 @@ void EncodeField(Id<Tag> field, Writer* out) {
   out->PutId(field);
 }
 template <class Field>
+  requires(std::is_enum_v<Field> || std::is_aggregate_v<Field>)
+void EncodeField(const Field& field, Writer* out);
+template <class Field>
 void EncodeField(const std::vector<Field>& fields, Writer* out) {
   out->PutVarint(fields.size());
   for (const Field& field : fields) EncodeField(field, out);

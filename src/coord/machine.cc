@@ -26,6 +26,8 @@ namespace {
 constexpr int kReadAttemptsMax = 100;
 constexpr std::uint64_t kRetryNs = 100'000'000;  // after a read that failed
 constexpr std::uint64_t kNsPerMs = 1'000'000;
+constexpr std::uint64_t kSparingShare = 10;
+constexpr std::uint64_t kSparingPatience = 60;
 constexpr std::uint64_t kTokenPatience = 10;  // tokens alone need cluster time less exactly than leases do
 
 Status OpenState(const MachineOptions& options, store::Engine& engine, std::unique_ptr<State>* out) {
@@ -95,6 +97,7 @@ class GroupMachine final : public Machine {
   std::uint32_t feature_level() const override { return state_->level.now(); }
   const Auth& auth() const override { return state_->auth; }
   const Access& access() const override { return state_->access; }
+  const SpaceTable& spaces() const override { return state_->spaces; }
   const Tokens::Token* FindToken(LogIndex index, std::string_view secret_digest) const override {
     return state_->auth.tokens().Find(index, secret_digest, state_->cluster_time.known());
   }
@@ -115,11 +118,15 @@ class GroupMachine final : public Machine {
   bool backlogged() const override { return backlog_bytes() > state_->buffer->options().backlog_bytes; }
   std::uint64_t backlog_bytes() const override { return state_->buffer->backlog_bytes(); }
   void FlushAll(std::function<void(Status)> done) override;
+  void LimitCache(std::uint64_t bytes) override { timeline().set_cache_bytes(state_->cache_capacity = bytes); }
   MachineStats stats() const override;
   Accounts accounts() const override;
   std::vector<Command> Due(std::uint64_t monotonic_ns) override;
+  bool HasChores() const override { return TimeMatters() || !state_->znodes.mortals().empty(); }
 
  private:
+  bool TimeMatters() const;
+  std::uint64_t ClockIntervalNs(std::uint64_t now_ns) const;
   store::Timeline& timeline() const { return *state_->timeline; }
   store::Keyspace& keyspace() const { return timeline().keyspace(store::Model::kEtcd); }
 
@@ -288,6 +295,21 @@ void GroupMachine::OnLeadership(const consensus::Leadership& leadership, std::ui
   znode_chores_.Reset(monotonic_ns);
 }
 
+bool GroupMachine::TimeMatters() const {
+  return !state_->sessions.empty() || !state_->auth.tokens().empty() || state_->znodes.has_ttl_nodes() ||
+         consul_.NextDue();
+}
+
+std::uint64_t GroupMachine::ClockIntervalNs(std::uint64_t now_ns) const {
+  const std::uint64_t least = options_.time_interval_ns;
+  if (consul_.NextDue()) return least;
+  if (state_->sessions.empty()) return least * kTokenPatience;
+  if (!options_.sparing_clock || !state_->locks.waiting().empty()) return least;
+  const std::uint64_t left = std::max(state_->sessions.deadlines().begin()->at_ns, now_ns) - now_ns;
+  return std::clamp(left / kSparingShare, least,
+                    least * (state_->auth.tokens().empty() ? kSparingPatience : kTokenPatience));
+}
+
 // Idle time is logged only while it matters to somebody: without it, a new leader would start from the last write and
 // every lease would live longer by the whole idle time.
 std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
@@ -298,11 +320,10 @@ std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   if (due.empty()) due = expiry_.Due(state_->sessions, now_ns, monotonic_ns);
   znode_chores_.AddDue(state_->znodes, now_ns, monotonic_ns, &due);
   consul_.AddDue(now_ns, &due);
-  const bool sessions = !state_->sessions.empty() || consul_.NextDue();
-  const bool time_matters = sessions || !tokens.empty() || state_->znodes.has_ttl_nodes();
+  const bool time_matters = TimeMatters();
   if (time_matters) lock_chores_.AddDue(state_->locks, now_ns, monotonic_ns, &due);
   if (!tokens.empty() && tokens.first_deadline_ns() <= now_ns) due.push_back({Envelope{}, ExpireTokens{}});
-  const std::uint64_t interval_ns = options_.time_interval_ns * (sessions ? 1 : kTokenPatience);
+  const std::uint64_t interval_ns = ClockIntervalNs(now_ns);
   if (time_matters && due.empty() && monotonic_ns >= state_->cluster_time.last_stamp_monotonic_ns() + interval_ns) {
     due.push_back({Envelope{}, AdvanceTime{}});
   }
@@ -444,6 +465,7 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   consul_.Rebase(*state);
   changes_before_ += state_->members.changes() + 1;
   state->cluster_time.GoOnAs(state_->cluster_time);
+  state->spaces.GoOnAs(state_->spaces);
   state_ = std::move(state);
   overtaken_ = false;
   state_->timeline->Start();

@@ -39,10 +39,13 @@ namespace consul {
 class Feed;
 }
 
+class SpaceTable;
+
 struct MachineOptions {
-  GroupId group{1};                                    // commands for another one are refused
-  std::int64_t min_lease_ttl = 2;                      // seconds; etcd: ceil(1.5 election timeouts of 1 s)
-  std::uint64_t time_interval_ns = 1'000'000'000;      // with leases alive, cluster time is logged at least this often
+  GroupId group{1};                                // commands for another one are refused
+  std::int64_t min_lease_ttl = 2;                  // seconds; etcd: ceil(1.5 election timeouts of 1 s)
+  std::uint64_t time_interval_ns = 1'000'000'000;  // with leases alive, cluster time is logged at least this often
+  bool sparing_clock = false;  // or after a tenth of the time until the next one ends, a minute at most
   std::uint32_t feature_level_max = kFeatureLevelMax;  // what this build knows; less only in tests
   // What the keyspace may take in memory: index, cache, what is not yet durable, the recent past. 0 = no bound. The
   // index has no bound of its own: the cache gives way to it, down to an eighth.
@@ -115,6 +118,7 @@ class Machine : public replica::StateMachine {
   // Of the present state: not to be kept.
   virtual const Auth& auth() const = 0;
   virtual const Access& access() const = 0;
+  virtual const SpaceTable& spaces() const = 0;
   // The user of a token that is good now, by this member's idea of cluster time; null: it is not.
   virtual const Tokens::Token* FindToken(LogIndex index, std::string_view secret_digest) const = 0;
   virtual std::uint64_t TokenLifeLeftMs(const Tokens::Token& token) const = 0;
@@ -129,12 +133,14 @@ class Machine : public replica::StateMachine {
   virtual std::uint64_t backlog_bytes() const = 0;
   // Makes everything that was applied durable: for a clean shutdown.
   virtual void FlushAll(std::function<void(Status)> done) = 0;
+  virtual void LimitCache(std::uint64_t bytes) = 0;  // for one without memory_bytes of its own
   virtual MachineStats stats() const = 0;
   virtual Accounts accounts() const = 0;
 
   // On the leader, about every 100 ms: what its clocks now ask for (expiries in bounded batches, AdvanceTime). Empty
   // elsewhere.
   virtual std::vector<Command> Due(std::uint64_t monotonic_ns) = 0;
+  virtual bool HasChores() const = 0;  // false: Due gives nothing until another entry was applied
 };
 
 // Whether the command is of the member table or the alarms, which exist from feature level 2 on.

@@ -87,6 +87,9 @@ void MachineBackend::ProposeAgain(const RequestContext& context, Command&& comma
 // ---- reads
 
 void MachineBackend::Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) {
+  if (const auto* call = std::get_if<NodeCall>(&query); call != nullptr && calls_.contains(call->method)) {
+    return calls_.at(call->method)(context, call->request, AtRevision<std::string>(std::move(done)));
+  }
   const auto run = [&](const Identity& who) {
     std::visit([&](auto& asked) { Run(who, std::move(asked), std::move(done)); }, query);
   };
@@ -207,6 +210,10 @@ Result<AnswerBody> MachineBackend::Look(const Identity&, const PasswordQuery& qu
 Result<AnswerBody> MachineBackend::Look(const Identity& who, const MayReadQuery& query) {
   RETURN_IF_ERROR(machine().access().CheckRead(who, query.key, query.end));
   return AnswerBody();
+}
+
+Result<AnswerBody> MachineBackend::Look(const Identity&, const NodeCall&) {
+  return Status::FailedPrecondition("quorate: this is asked in the space default");
 }
 
 // ---- locks

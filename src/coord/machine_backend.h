@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +26,11 @@ class MachineBackend : public Backend {
                     std::function<void(Result<Revision>)> created) final;
   void CancelWatch(WatchHandle watch) final { machine().watches().Cancel(watch); }
   void AskProgress(std::vector<WatchHandle> watches, std::function<void(std::optional<Revision>)> done) final;
+
+  // Who answers the NodeCalls of `method`. It judges who asks, unless the frontend has.
+  using CallHandler = std::function<void(const RequestContext&, const std::string& request,
+                                         std::function<void(Result<std::string>)> done)>;
+  void ServeCalls(const std::string& method, CallHandler handler) { calls_[method] = std::move(handler); }
 
   virtual Machine& machine() = 0;
   virtual std::vector<MemberInfo> members() const = 0;  // also before there is a table
@@ -61,6 +67,7 @@ class MachineBackend : public Backend {
   Result<AnswerBody> Look(const Identity& who, const MayReadQuery& query);
   Result<AnswerBody> Look(const Identity& who, const SizeQuery& query);
   Result<AnswerBody> Look(const Identity& who, const StopAwaiting& stop);
+  static Result<AnswerBody> Look(const Identity& who, const NodeCall& unserved);
   std::string RestOf(const RangeQuery& query);  // where a part of it ends; empty: it is all of it
   using DoneReading = std::function<void(Result<Answer>)>;
   void Run(const Identity& who, RangeQuery&& query, DoneReading&& done);
@@ -75,6 +82,7 @@ class MachineBackend : public Backend {
   template <class Response>
   std::function<void(Result<Response>)> AtRevision(DoneReading&& done);
 
+  std::map<std::string, CallHandler> calls_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

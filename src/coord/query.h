@@ -78,6 +78,11 @@ struct MayReadQuery {  // std::monostate
   std::string key, end;
 };
 
+// For the node, not the state: a message to one of its own services (MachineBackend::ServeCalls).
+struct NodeCall {  // std::string
+  std::string method, request;
+};
+
 using LeaseIds = std::vector<std::int64_t>;
 using Names = std::vector<std::string>;
 struct StatusInfo {
@@ -92,10 +97,11 @@ struct PasswordInfo {
 
 using Query = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
                            StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
-                           TokenQuery, LocksQuery, AwaitTicket, StopAwaiting>;
-using AnswerBody = std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv,
-                                std::optional<LeaseInfo>, LeaseIds, std::vector<MemberInfo>, StatusInfo, AuthState,
-                                UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo, LockList, TicketState>;
+                           TokenQuery, LocksQuery, AwaitTicket, StopAwaiting, NodeCall>;
+using AnswerBody =
+    std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv, std::optional<LeaseInfo>, LeaseIds,
+                 std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo,
+                 LockList, TicketState, std::string>;
 struct Answer {
   Revision revision = 0;  // the store's when it was read: what a response header carries
   AnswerBody body;

@@ -35,6 +35,7 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       members(tables),
       alarms(tables),
       level(tables),
+      spaces(tables),
       locks(tables, *timeline, sessions, options.locks),
       guards(tables, options.locks),
       incidents(tables, options.locks),
@@ -43,7 +44,7 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       consul(std::make_shared<consul::Store>(tables)),
       auth(tables),
       access(auth, sessions, fencing),
-      admission(options.group, access, alarms, level, sessions),
+      admission(options.group, spaces.charter(), access, alarms, level, sessions),
       kv(*timeline, sessions, fencing) {}
 
 Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store::Engine& engine) {

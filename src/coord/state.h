@@ -17,6 +17,7 @@
 #include "coord/lock/fencing.h"
 #include "coord/machine.h"
 #include "coord/session/sessions.h"
+#include "coord/space/table.h"
 #include "coord/tables.h"
 #include "coord/time/cluster_time.h"
 #include "coord/znode/tree.h"
@@ -43,6 +44,7 @@ struct State {
   Members members;
   Alarms alarms;
   FeatureLevel level;
+  SpaceTable spaces;
   Locks locks;
   Guards guards;
   Incidents incidents;

@@ -100,6 +100,12 @@ class Model {
     requires(coord::ZnodeKinds::kHas<Body>)
   coord::CommandOutcome Run(const Body& body);
 
+  template <class Body>
+    requires(coord::SpaceKinds::kHas<Body>)
+  coord::CommandOutcome Run(const Body&) {
+    return {};  // sim/fleet judges these by what follows from them
+  }
+
   // By the locks, for the command that runs.
   bool MayWrite(const std::string& key, const std::string& end = {}) const {
     return locks_.MayWrite(envelope_, shown_, key, end);

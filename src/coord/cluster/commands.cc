@@ -19,7 +19,8 @@ Result<RaiseFeatureLevelResponse> Execute(const RaiseFeatureLevel& raise, const 
 Result<MembersResponse> Execute(const AddMember& add, const Execution& run) {
   // The server's own learners are ZooKeeper's observers, for whom etcd's limit does not hold.
   const bool observer = run.envelope.auth_revision == kServerAuthRevision && run.state.level.now() >= kZnodesLevel;
-  return run.state.members.Execute(add, observer);
+  // Nor does it for the nodes of a fleet, of which few need to vote here.
+  return run.state.members.Execute(add, observer || !run.state.spaces.all().empty());
 }
 Result<MembersResponse> Execute(const RemoveMember& remove, const Execution& run) {
   return run.state.members.Execute(remove);

@@ -1,0 +1,32 @@
+#include "coord/space/commands.h"
+
+#include "coord/execution.h"
+#include "coord/space/table.h"
+
+namespace quorate::coord {
+namespace {
+
+Result<std::monostate> WithoutAnswer(const Status& status) {
+  if (!status.ok()) return status;
+  return std::monostate();
+}
+
+}  // namespace
+
+Result<std::monostate> Execute(const PutSpace& put, const Execution& run) {
+  return WithoutAnswer(run.state.spaces.Put(put.row));
+}
+
+Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run) {
+  return WithoutAnswer(run.state.spaces.Erase(erase.group, erase.version));
+}
+
+Result<std::monostate> Execute(const PutPolicy& put, const Execution& run) {
+  return WithoutAnswer(run.state.spaces.SetPolicy(put.row));
+}
+
+Result<std::monostate> Execute(const FollowFleet& follow, const Execution& run) {
+  return WithoutAnswer(run.state.spaces.Follow(follow.row));
+}
+
+}  // namespace quorate::coord

@@ -1,0 +1,52 @@
+// The commands of spaces: their bodies, rules and execution (coord/families.h). The first three change the fleet's
+// table in group 1, the last is a space's own. Rows travel as they are stored (coord/space/rows.h).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <tuple>
+#include <variant>
+
+#include "base/ids.h"
+#include "base/result.h"
+#include "coord/cluster/types.h"
+#include "coord/kind.h"
+
+namespace quorate::coord {
+
+struct Execution;
+
+struct PutSpace {  // a Space, in the place of the version before it
+  std::string row;
+};
+struct EraseSpace {
+  GroupId group;
+  std::uint64_t version = 0;
+};
+struct PutPolicy {  // a FleetPolicy, in the place of the version before it
+  std::string row;
+};
+struct FollowFleet {  // a Charter; one of an earlier generation changes nothing
+  std::string row;
+};
+
+template <class Body, std::uint8_t kNumber, Caller kCaller = Caller::kAdmin>
+using SpaceKind = Kind<Body, std::monostate, KindRules{.number = kNumber, .caller = kCaller, .level = kSpacesLevel}>;
+using SpaceKinds = Kinds<SpaceKind<PutSpace, 60>, SpaceKind<EraseSpace, 61>, SpaceKind<PutPolicy, 62>,
+                         SpaceKind<FollowFleet, 63, Caller::kServer>>;
+
+template <>
+inline constexpr auto kFields<PutSpace> = std::tuple(&PutSpace::row);
+template <>
+inline constexpr auto kFields<EraseSpace> = std::tuple(&EraseSpace::group, &EraseSpace::version);
+template <>
+inline constexpr auto kFields<PutPolicy> = std::tuple(&PutPolicy::row);
+template <>
+inline constexpr auto kFields<FollowFleet> = std::tuple(&FollowFleet::row);
+
+Result<std::monostate> Execute(const PutSpace& put, const Execution& run);
+Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run);
+Result<std::monostate> Execute(const PutPolicy& put, const Execution& run);
+Result<std::monostate> Execute(const FollowFleet& follow, const Execution& run);
+
+}  // namespace quorate::coord

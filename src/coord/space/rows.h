@@ -1,0 +1,23 @@
+// The rows of table kSpace: 's' and a group's id for each space, 'p' for the policy, and in a space 'c' for its
+// charter.
+//
+// For SpaceTable and who proposes to it. Plain functions, any thread. These bytes are on disk.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "coord/space/types.h"
+
+namespace quorate::coord {
+
+std::string RowOf(const Space& space);
+std::string RowOf(const FleetPolicy& policy);
+std::string RowOf(const Charter& charter);
+// Nothing: damaged, of a newer format, or against what types.h says of it.
+std::optional<Space> SpaceIn(std::string_view row);
+std::optional<FleetPolicy> PolicyIn(std::string_view row);
+std::optional<Charter> CharterIn(std::string_view row);
+
+}  // namespace quorate::coord

@@ -1,0 +1,130 @@
+#include "coord/space/table.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/bug.h"
+#include "coord/rows.h"
+#include "coord/space/rows.h"
+#include "coord/space/texts.h"
+#include "coord/tables.h"
+
+namespace quorate::coord {
+namespace {
+
+constexpr std::string_view kPolicyRowKey = "p";
+constexpr std::string_view kCharterRowKey = "c";
+
+std::string SpaceRowKey(GroupId group) {
+  return "s" + OrderedNumber(group.value);
+}
+
+Status BadSpaceRow() {
+  return Status::InvalidArgument("quorate: that is no row of the table of spaces");
+}
+
+}  // namespace
+
+SpaceTable::SpaceTable(Tables& tables) : tables_(tables) {
+  tables_.Scan(store::Table::kSpace, [this](std::string_view key, std::string_view row) {
+    if (!Load(key, row)) tables_.Damaged("the table of spaces");
+  });
+}
+
+bool SpaceTable::Load(std::string_view key, std::string_view row) {
+  if (key == kPolicyRowKey) {
+    policy_ = PolicyIn(row).value_or(FleetPolicy());
+    return policy_.version != 0;
+  }
+  if (key == kCharterRowKey) {
+    charter_ = CharterIn(row).value_or(Charter());
+    return charter_.generation != 0;
+  }
+  const std::optional<Space> space = SpaceIn(row);
+  if (!space || key != SpaceRowKey(space->group)) return false;
+  spaces_[space->group] = *space;
+  return names_.emplace(space->name, space->group).second;
+}
+
+const Space* SpaceTable::Find(GroupId group) const {
+  const auto found = spaces_.find(group);
+  return found == spaces_.end() ? nullptr : &found->second;
+}
+
+const Space* SpaceTable::Named(std::string_view name) const {
+  const auto found = names_.find(name);
+  return found == names_.end() ? nullptr : Find(found->second);
+}
+
+Status SpaceTable::CheckFree(const Space& space) const {
+  if (const Space* same = Named(space.name); same != nullptr && same->group != space.group) {
+    const bool deleted = same->phase >= Space::Phase::kClosing;
+    return {StatusCode::kAlreadyExists,
+            "quorate: space " + space.name + (deleted ? " is still being deleted" : " exists already")};
+  }
+  for (const SpacePort& port : space.ports) {
+    for (const auto& [group, other] : spaces_) {
+      if (group == space.group || std::ranges::count(other.ports, port.port, &SpacePort::port) == 0) continue;
+      return {StatusCode::kAlreadyExists,
+              "quorate: port " + std::to_string(port.port) + " leads to space " + other.name + " already"};
+    }
+  }
+  return {};
+}
+
+Status SpaceTable::Put(std::string_view row) {
+  const std::optional<Space> space = SpaceIn(row);
+  if (!space) return BadSpaceRow();
+  const Space* before = Find(space->group);
+  const bool next = space->version == (before == nullptr ? 1 : before->version + 1);
+  if (!next && !QUORATE_BUG(fleet_row_of_any_version)) return errors::FleetChanged();
+  RETURN_IF_ERROR(CheckFree(*space));
+  if (before == nullptr && spaces_.size() >= kSpacesMax) {
+    return Status::ResourceExhausted("quorate: a fleet has at most " + std::to_string(kSpacesMax) + " spaces");
+  }
+  Store(SpaceRowKey(space->group), before == nullptr ? "" : RowOf(*before), RowOf(*space));
+  if (before != nullptr) names_.erase(before->name);
+  names_[space->name] = space->group;
+  spaces_[space->group] = *space;
+  return {};
+}
+
+Status SpaceTable::Erase(GroupId group, std::uint64_t version) {
+  const Space* space = Find(group);
+  if (space == nullptr || space->version != version) return errors::FleetChanged();
+  tables_.Erase(store::Table::kSpace, SpaceRowKey(group), RowOf(*space));
+  names_.erase(space->name);
+  spaces_.erase(group);
+  ++changes_;
+  return {};
+}
+
+Status SpaceTable::SetPolicy(std::string_view row) {
+  const std::optional<FleetPolicy> policy = PolicyIn(row);
+  if (!policy) return BadSpaceRow();
+  if (policy->version != policy_.version + 1) return errors::FleetChanged();
+  Store(std::string(kPolicyRowKey), policy_.version == 0 ? "" : RowOf(policy_), RowOf(*policy));
+  policy_ = *policy;
+  return {};
+}
+
+Status SpaceTable::Follow(std::string_view row) {
+  std::optional<Charter> charter = CharterIn(row);
+  if (!charter) return BadSpaceRow();
+  if (charter->generation <= charter_.generation && !QUORATE_BUG(fleet_follows_older_generation)) return {};
+  charter->closed = charter->closed || charter_.closed;
+  Store(std::string(kCharterRowKey), charter_.generation == 0 ? "" : RowOf(charter_), RowOf(*charter));
+  charter_ = *std::move(charter);
+  return {};
+}
+
+void SpaceTable::Store(std::string key, const std::string& before, std::string now) {
+  if (before.empty()) {
+    tables_.Insert(store::Table::kSpace, std::move(key), Bytes(std::move(now)));
+  } else {
+    tables_.Replace(store::Table::kSpace, std::move(key), before, Bytes(std::move(now)));
+  }
+  ++changes_;
+}
+
+}  // namespace quorate::coord

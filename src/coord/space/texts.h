@@ -1,0 +1,24 @@
+// The refusals about spaces that programs tell by their Reason (coord/errors.h). Plain functions, any thread.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "coord/errors.h"
+
+namespace quorate::coord::errors {
+
+inline Status NoSuchSpace(std::string_view name) {
+  constexpr std::size_t kShownMax = 64;
+  std::string shown(name.substr(0, kShownMax));
+  for (char& c : shown) c = c < ' ' || c > '~' ? '?' : c;
+  return Make(Reason::kSpaceUnknown, StatusCode::kNotFound, "quorate: there is no space \"" + shown + "\"");
+}
+inline Status SpaceDeleted() {
+  return Make(Reason::kSpaceDeleted, StatusCode::kFailedPrecondition, "quorate: the space was deleted");
+}
+inline Status FleetChanged() {
+  return Make(Reason::kFleetChanged, StatusCode::kAborted, "quorate: it was changed by another meanwhile: try again");
+}
+
+}  // namespace quorate::coord::errors
