@@ -162,7 +162,9 @@ void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   }
   QUORATE_PROBE(host_quota_met);
   raising_ = true;
-  LogWarn("the keyspace has reached --quota-backend-bytes (" + std::to_string(quota_bytes_) +
+  const std::string reached = group_id_ == GroupId(1) ? "the keyspace has reached --quota-backend-bytes"
+                                                      : "space " + self_.name + " has reached its quota";
+  LogWarn(reached + " (" + std::to_string(quota_bytes_) +
           "): raising the alarm NOSPACE. To write again: compact or delete, then quorate alarm disarm");
   coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
   raise.envelope.group = group_id_;

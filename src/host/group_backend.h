@@ -33,6 +33,9 @@ class GroupBackend final : public coord::MachineBackend {
   // For sinks that only pass events on to other threads: a delivery of many steps takes the next when `lag` is false.
   // Who says true calls ResumeWatches later.
   void PaceWatchesBy(std::function<bool()> lag) { sinks_lag_ = std::move(lag); }
+  void set_quota_bytes(std::int64_t bytes) { quota_bytes_ = bytes; }
+  bool asleep() const { return group_.status().asleep; }
+  bool Leads() const;
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
@@ -59,14 +62,13 @@ class GroupBackend final : public coord::MachineBackend {
   void WhenCapable(std::uint64_t deadline_ns, coord::Command&& command, int turns, Done&& done);
   void Submit(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void WhenGone(ReplicaId member, int turns, std::function<void()> done);
-  bool Leads() const;
   bool OverQuota(std::uint64_t cost) const;
   void RaiseNoSpace(std::function<void()> done);
 
   const std::vector<coord::MemberInfo> told_;  // at the start, by the data directory
   const ClusterId cluster_;
   const coord::PublishMember self_;
-  const std::int64_t quota_bytes_;  // 0 = none
+  std::int64_t quota_bytes_;  // 0 = none
   const GroupId group_id_;
   replica::Group& group_;
   coord::Machine& machine_;

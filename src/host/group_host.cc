@@ -62,8 +62,9 @@ class GroupHostImpl final : public GroupHost {
   const FeatureLevelRaiser& feature_level() const override { return *raiser_; }
 
   void Stop(std::uint64_t timeout_ns, std::function<void(Status)> done) override {
-    HandOver(*group_, node_.executor, node_.clock, timeout_ns,
-             [this, done = std::move(done)]() mutable { machine_->FlushAll(std::move(done)); });
+    HandOver(
+        *group_, node_.executor, node_.clock, timeout_ns,
+        [this, done = std::move(done)]() mutable { machine_->FlushAll(std::move(done)); }, options_.of_a_space());
   }
 
   void Close() override {
@@ -89,7 +90,14 @@ class GroupHostImpl final : public GroupHost {
       const replica::MemberSnapshotsOptions snapshots{Maker(), options_.sender, options_.receiver};
       return replica::MakeMemberSnapshots(snapshots, node_.disk, node_.executor, node_.clock, host, machine);
     };
-    options.hold = [this] { return machine_->backlogged(); };
+    options.hold = [this] { return machine_->backlogged() || (options_.group.hold && options_.group.hold()); };
+    options.may_sleep = [this] {
+      const bool informed = present_->now() || !group_->status().leadership.leader;
+      return informed && (!options_.group.may_sleep || options_.group.may_sleep());
+    };
+    options.on_wake = [this] {
+      if (housekeeping_) housekeeping_->OnWake();
+    };
     options.on_applied = [this] {
       housekeeping_->OnApplied();
       surroundings_.on_applied();
@@ -98,11 +106,13 @@ class GroupHostImpl final : public GroupHost {
   }
 
   void Tick() {
-    present_->Look();
-    surroundings_.chores();
+    if (!backend_->asleep()) {
+      present_->Look();
+      surroundings_.chores();
+    }
     auto_compaction_->Tick(node_.clock.MonotonicNs(), machine_->revision(), machine_->compact_revision(),
                            backend_->cluster().leader == self());
-    if (!present_->now()) return;
+    if (options_.of_a_space() || !present_->now()) return;
     // What is done by the member table, and only while it is of the present.
     raiser_->Tick();
     if (options_.follows_table && machine_->feature_level() >= coord::kMembersLevel) {
@@ -128,9 +138,11 @@ class GroupHostImpl final : public GroupHost {
   void Compact(Revision revision) {
     coord::RequestContext context;
     context.who = coord::ServerIdentity();
-    backend_->Propose(context, coord::Command{{}, coord::CompactRequest{revision}}, [revision](const auto& outcome) {
-      if (outcome.ok() && outcome->status.ok()) LogInfo("forgot the revisions before " + std::to_string(revision));
-    });
+    backend_->Propose(context, coord::Command{{}, coord::CompactRequest{revision}},
+                      [revision, quiet = options_.of_a_space()](const auto& outcome) {
+                        if (!quiet && outcome.ok() && outcome->status.ok())
+                          LogInfo("forgot the revisions before " + std::to_string(revision));
+                      });
   }
 
   const HostOptions options_;

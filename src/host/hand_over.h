@@ -14,6 +14,6 @@ namespace quorate::host {
 // Calls `done` once: at once when this member does not lead or is alone, otherwise when another leads or after
 // `timeout_ns`. Never from inside.
 void HandOver(replica::Group& group, env::Executor& executor, const env::Clock& clock, std::uint64_t timeout_ns,
-              std::function<void()> done);
+              std::function<void()> done, bool quiet = false);
 
 }  // namespace quorate::host

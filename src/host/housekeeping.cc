@@ -10,6 +10,7 @@ namespace quorate::host {
 namespace {
 
 constexpr std::uint64_t kTickNs = 100'000'000;
+constexpr std::uint64_t kDozeNs = 60'000'000'000;
 constexpr std::uint64_t kBetweenNs = 500'000;  // from one due command to the next: as long as its work takes, about
 
 }  // namespace
@@ -18,13 +19,14 @@ Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, co
                            env::Executor& executor, const env::Clock& clock, std::function<void()> chores)
     : published_(options.self),
       joined_(!IsVoter(options.group.core.initial, options.self.id)),
+      of_a_space_(options.of_a_space()),
       chores_(std::move(chores)),
       backend_(backend),
       present_(present),
       executor_(executor),
       clock_(clock),
       alive_(std::make_shared<const bool>(true)) {
-  timer_ = executor_.After(kTickNs, [this] { Tick(); });
+  ScheduleTick();
   backend_.machine().watches().SetWake([this] { PumpWatches(); });
 }
 
@@ -37,12 +39,27 @@ void Housekeeping::OnApplied() {
   PumpWatches();
 }
 
+void Housekeeping::OnWake() {
+  if (!dozing_) return;
+  executor_.Cancel(timer_);
+  ScheduleTick();
+}
+
+// All spaces at the same moments: the node wakes once.
+void Housekeeping::ScheduleTick() {
+  dozing_ = of_a_space_ && backend_.asleep() && !(backend_.Leads() && backend_.machine().HasChores());
+  const std::uint64_t every_ns = dozing_ ? kDozeNs : kTickNs;
+  const std::uint64_t into_ns = of_a_space_ ? (clock_.MonotonicNs() + kBetweenNs) % kTickNs : kBetweenNs;
+  timer_ = executor_.After(every_ns + kBetweenNs - into_ns, [this] { Tick(); });
+}
+
 void Housekeeping::Tick() {
+  dozing_ = false;
   PumpWatches();  // what a failed read left waiting
   ProposeDue();
   Publish();
   chores_();
-  timer_ = executor_.After(kTickNs, [this] { Tick(); });
+  ScheduleTick();
 }
 
 // One round at a time: a leader that cannot get its commands decided must not pile up more of the same. What was
@@ -62,7 +79,7 @@ void Housekeeping::ProposeDue() {
 }
 
 void Housekeeping::Publish() {
-  if (publishing_ || !present_.now()) return;
+  if (of_a_space_ || publishing_ || !present_.now()) return;
   const std::vector<coord::MemberInfo> known = backend_.machine().members();
   const auto self = std::find_if(known.begin(), known.end(),
                                  [this](const coord::MemberInfo& member) { return member.id == published_.id; });

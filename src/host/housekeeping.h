@@ -18,7 +18,8 @@ namespace quorate::host {
 
 class Housekeeping {
  public:
-  // `chores` are run at every tick, about every 100 ms.
+  // `chores` are run at every tick, about every 100 ms; once a minute while the group sleeps and no time runs out in
+  // it.
   Housekeeping(const HostOptions& options, GroupBackend& backend, const members::Present& present,
                env::Executor& executor, const env::Clock& clock, std::function<void()> chores);
   ~Housekeeping();
@@ -26,9 +27,11 @@ class Housekeeping {
   Housekeeping& operator=(const Housekeeping&) = delete;
 
   void OnApplied();
+  void OnWake();
   void PumpSoon();  // delivers what watches are due, from a task of its own
 
  private:
+  void ScheduleTick();
   void Tick();
   void ProposeDue();
   void Publish();
@@ -36,12 +39,14 @@ class Housekeeping {
 
   const coord::PublishMember published_;  // what the cluster should know of this member
   const bool joined_;                     // it is not one of the first members
+  const bool of_a_space_;
   const std::function<void()> chores_;
   GroupBackend& backend_;
   const members::Present& present_;
   env::Executor& executor_;
   const env::Clock& clock_;
   env::TimerId timer_ = 0;
+  bool dozing_ = false;  // the timer is the long one
   bool publishing_ = false;
   bool pump_posted_ = false;
   bool delivering_ = false;  // the last step left more to do

@@ -31,7 +31,7 @@ namespace quorate::host {
 struct HostOptions {
   ClusterId cluster;
   // Its number, protocol, first voters and amounts, and what the node does when something fails. `make_snapshots`,
-  // `hold` and `on_applied` are the host's.
+  // `on_applied` and `on_wake` are the host's, and it adds its reasons to `hold` and `may_sleep`.
   replica::GroupOptions group;
   coord::PublishMember self;  // what the cluster is to know of this member
   members::MemberList told;   // who the members are, this one too, as the data directory has it
@@ -43,6 +43,9 @@ struct HostOptions {
   CompactionPolicy auto_compaction;
   replica::SnapshotSenderOptions sender;
   replica::SnapshotReceiverOptions receiver;
+
+  // It has no member table, and its feature level is not its own to choose: fleet/steering.h.
+  bool of_a_space() const { return group.group != GroupId(1); }
 };
 
 // What a node has once, for all its groups. All of it outlives the host.
@@ -62,10 +65,11 @@ struct Surroundings {
   std::function<std::set<ReplicaId>()> linked;          // the members that can be reached now
   std::function<std::uint32_t(ReplicaId)> knows_level;  // up to which feature level its build does; 0: nobody can say
   std::function<Status()> prepare_to_grow = [] { return Status::Ok(); };  // before the first other member is added
+  std::function<Status(ReplicaId)> let_leave = [](ReplicaId) { return Status::Ok(); };  // before one is removed
   std::function<std::vector<std::string>()> troubles = [] { return std::vector<std::string>(); };  // status names them
   std::function<void()> on_applied = [] {};  // after each turn in which entries were applied
   std::function<void()> on_present = [] {};  // the tables say what is so now (members/present.h)
-  std::function<void()> chores = [] {};      // about every 100 ms
+  std::function<void()> chores = [] {};      // about every 100 ms, while the group is awake
   OpenEtcdFile open_etcd_file;               // REQUIRED where clients may ask for one
   // What stands between the group and its state machine, which outlives it. Empty: nothing does.
   std::function<std::unique_ptr<replica::StateMachine>(coord::Machine& machine)> observe;

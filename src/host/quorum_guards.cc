@@ -24,7 +24,10 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
     return CanGrow(members, ReplicaId());
   }
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) return CanGrow(members, replace->old_id);
-  if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) return CanRemove(members, remove->id);
+  if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) {
+    RETURN_IF_ERROR(CanRemove(members, remove->id));
+    return surroundings_.let_leave(remove->id);
+  }
   if (const auto* promote = std::get_if<coord::PromoteMember>(&body)) return CanPromote(members, promote->id);
   return Status::Ok();
 }

@@ -35,8 +35,8 @@ std::optional<consensus::Membership> NextMembership(const consensus::Membership&
   return next;
 }
 
-Reconfiguration::Reconfiguration(ReplicaId self, MembershipControl& control)
-    : self_(self), control_(control), alive_(std::make_shared<const bool>(true)) {}
+Reconfiguration::Reconfiguration(ReplicaId self, MembershipControl& control, bool quiet)
+    : self_(self), control_(control), quiet_(quiet), alive_(std::make_shared<const bool>(true)) {}
 
 void Reconfiguration::Tick(const std::vector<coord::MemberInfo>& table) {
   if (!control_.leads()) {
@@ -46,7 +46,7 @@ void Reconfiguration::Tick(const std::vector<coord::MemberInfo>& table) {
   if (changing_ || table.empty() || !control_.membership().outgoing.empty()) return;
   std::optional<consensus::Membership> next = NextMembership(control_.membership(), table, control_.CaughtUp());
   if (!next || HandOver(*next)) return;
-  LogInfo("the members change to " + Describe(*next));
+  if (!quiet_) LogInfo("the members change to " + Describe(*next));
   changing_ = true;
   control_.Change(*std::move(next), [this, alive = std::weak_ptr<const bool>(alive_)] {
     if (!alive.expired()) changing_ = false;
@@ -58,7 +58,7 @@ bool Reconfiguration::HandOver(const consensus::Membership& next) {
   if (Contains(next.voters, self_) || hand_overs_ >= kHandOversMax) return false;
   for (const ReplicaId voter : next.voters) {
     if (!Contains(control_.membership().voters, voter)) continue;
-    if (hand_overs_++ == 0) LogInfo("this leader leaves the cluster: handing its leadership over");
+    if (hand_overs_++ == 0 && !quiet_) LogInfo("this leader leaves the cluster: handing its leadership over");
     // Another one each time: the first may be down.
     const auto& voters = next.voters;
     control_.TransferLeadership(voters[static_cast<std::size_t>(hand_overs_ / 5) % voters.size()]);

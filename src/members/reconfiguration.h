@@ -43,7 +43,8 @@ class MembershipControl {
 
 class Reconfiguration {
  public:
-  Reconfiguration(ReplicaId self, MembershipControl& control);
+  // `quiet`: one of many, whose steps are not worth a line in the log.
+  Reconfiguration(ReplicaId self, MembershipControl& control, bool quiet = false);
 
   // About every 100 ms; `table` as the state machine has it, at feature level 2 or above.
   void Tick(const std::vector<coord::MemberInfo>& table);
@@ -53,6 +54,7 @@ class Reconfiguration {
 
   const ReplicaId self_;
   MembershipControl& control_;
+  const bool quiet_;
   bool changing_ = false;
   int hand_overs_ = 0;  // tried, since this member leads
   std::shared_ptr<const bool> alive_;

@@ -1,0 +1,2 @@
+quorate_library(fleet DEPS quorate_host quorate_txn)
+quorate_tests(fleet)

@@ -1,0 +1,154 @@
+#include "fleet/copy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/bug.h"
+#include "consensus/quorum/quorum.h"
+#include "coord/errors.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kFreshNs = 1'000'000'000;
+constexpr std::uint64_t kLoadSeconds = 8;  // of which the load is the moving average
+
+}  // namespace
+
+Result<std::unique_ptr<Copy>> Copy::Open(Site& site, CopySpec spec, std::function<void(Copy&)> on_applied) {
+  std::unique_ptr<Copy> copy(new Copy(site, std::move(spec)));
+  RETURN_IF_ERROR(copy->Start(std::move(on_applied)));
+  return copy;
+}
+
+Status Copy::Start(std::function<void(Copy&)> on_applied) {
+  const host::NodeServices& node = site_.node;
+  Result<std::unique_ptr<store::Engine>> engine = site_.store.Open(spec_.group, node.log.first(spec_.group));
+  if (!engine.ok()) return engine.status();
+  engine_ = *std::move(engine);
+  coord::MachineOptions of_machine = site_.options.machine;
+  of_machine.group = spec_.group;
+  Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(of_machine), *engine_);
+  if (!machine.ok()) return machine.status();
+
+  host::Surroundings around;
+  around.linked = [this] { return links_.Linked(); };
+  around.on_applied = [this, on_applied = std::move(on_applied)] {
+    applied_at_ns_ = site_.now_ns();
+    on_applied(*this);
+  };
+  around.chores = [this] {
+    MeetMembers();
+    steering_->Tick();
+  };
+  around.open_etcd_file = site_.options.open_etcd_file;
+  if (site_.options.observe) around.observe = [this](coord::Machine& own) { return site_.options.observe(spec_, own); };
+  Result<std::unique_ptr<host::GroupHost>> host = host::GroupHost::Start(
+      Options(), {node.log, links_, node.disk, node.executor, node.clock}, std::move(around), *std::move(machine));
+  if (!host.ok()) return host.status();
+  host_ = *std::move(host);
+  steering_.emplace(site_, *this);
+  requests_ = Requests();
+  links_.Start(&host_->group());
+  for (const ReplicaId voter : spec_.voters) links_.Meet(voter);
+  return Status::Ok();
+}
+
+host::HostOptions Copy::Options() {
+  host::HostOptions options = site_.options.host;
+  options.cluster = ClusterId(spec_.group.value);
+  options.self = {site_.self, spec_.name, {}, {}};
+  replica::GroupOptions& group = options.group;
+  group.group = spec_.group;
+  group.protocol = spec_.protocol;
+  group.core.self = spec_.self;
+  group.core.initial = {spec_.voters, {}, {}};
+  group.core.seed = site_.random.Next();
+  group.hold = [this] { return held_; };
+  group.may_sleep = [this] { return !leads() || (HearsAMajority() && !steering_->HasWork()); };
+  if (group.on_forgetful) {
+    group.on_forgetful = [this](ReplicaId copy) { site_.options.host.group.on_forgetful(site_.NodeOf(copy)); };
+  }
+  return options;
+}
+
+void Copy::MeetMembers() {
+  for (const ReplicaId member : consensus::AllReplicas(host_->group().membership())) links_.Meet(member);
+}
+
+void Copy::Follow(const coord::Space& space) {
+  host_->backend().set_quota_bytes(space.quota_bytes);
+  for (const auto* copies : {&space.wanted, &space.leaving}) {
+    for (const ReplicaId copy : *copies) links_.Meet(copy);
+  }
+  if (steering_->HasWork() && !QUORATE_BUG(fleet_sleeps_through_a_move)) host_->group().Wake();
+}
+
+bool Copy::HearsAMajority() const {
+  const std::vector<ReplicaId>& voters = host_->group().membership().voters;
+  return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return site_.Hears(voter); }) > std::ssize(voters);
+}
+
+// A leader that still hears a majority has nothing to find out.
+void Copy::OnSilent(ReplicaId node) {
+  replica::Group& group = host_->group();
+  const ReplicaId leader = group.status().leadership.leader.value_or(ReplicaId());
+  if (coord::SeatOf(leader) == coord::SeatOf(node) || !HearsAMajority()) group.Wake();
+}
+
+bool Copy::serves() const {
+  const consensus::Membership& members = host_->group().membership();
+  if (members.voters.empty()) return std::ranges::binary_search(spec_.voters, spec_.self);  // before its first turn
+  return consensus::IsVoter(members, spec_.self);
+}
+
+bool Copy::leads() const {
+  return host_->group().status().leadership.role == consensus::Role::kLeader;
+}
+
+coord::ClusterView Copy::view() const {
+  coord::ClusterView view = host_->backend().cluster();
+  view.leader = site_.NodeOf(view.leader);
+  view.self_is_learner = false;
+  return view;
+}
+
+void Copy::MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done) {
+  const ReplicaId to = coord::CopyOn(to_node, host_->group().membership().voters);
+  host_->group().TransferLeadership(to, deadline_ns, [done = std::move(done)](replica::Fate fate) {
+    if (fate == replica::Fate::kApplied) return done({});
+    if (fate == replica::Fate::kNoLeader) return done(coord::errors::NotLeader());
+    done(fate == replica::Fate::kRefused ? coord::errors::BadTransferee() : coord::errors::TransferTimedOut());
+  });
+}
+
+void Copy::WithFreshClock(Done done) {
+  if (site_.now_ns() < applied_at_ns_ + kFreshNs || !host_->machine().HasChores()) return done({});
+  ProposeAsServer(host_->backend(), coord::AdvanceTime{}, std::move(done));
+}
+
+void Copy::KeepLast(Done done) {
+  if (kept_ || keeping_) return done(kept_ ? Status() : Status::Unavailable("it is being saved"));
+  keeping_ = true;
+  site_.options.keep_last(*this, [this, done = std::move(done)](const Status& status) {
+    keeping_ = false;
+    kept_ = status.ok();
+    done(status);
+  });
+}
+
+std::uint64_t Copy::Requests() const {
+  const replica::GroupStatus status = host_->group().status();
+  return status.applied.value + status.read_barriers;
+}
+
+void Copy::Measure() {
+  const std::uint64_t before = std::exchange(requests_, Requests());
+  load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (requests_ - before);
+}
+
+std::uint64_t Copy::load() const {
+  return load_sum_ / kLoadSeconds;
+}
+
+}  // namespace quorate::fleet

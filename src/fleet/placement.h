@@ -1,0 +1,45 @@
+// Placement: on which nodes a space's copies are to be.
+//
+// For Keeper and Admin. Plain functions of the table and the nodes, no thread rule.
+//
+// Invariants:
+//  1. A copy is given up only for another, or because fewer were asked for.
+//  2. A new copy goes where Fits says, to the node with the fewest.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "coord/space/types.h"
+
+namespace quorate::fleet {
+
+struct NodeFacts {
+  ReplicaId id;
+  std::string name;  // empty: it has never started
+  std::string zone;
+  bool heard = true;
+  bool dead = false;  // not heard for FleetPolicy::replace_after_ms
+  bool draining = false;
+  std::uint64_t copies = 0;  // wanted there
+  friend bool operator==(const NodeFacts&, const NodeFacts&) = default;
+};
+using Nodes = std::vector<NodeFacts>;
+
+const NodeFacts* FindNode(const Nodes& nodes, ReplicaId node_or_copy);  // null: it is no member
+bool MajorityIsHeard(const std::vector<ReplicaId>& copies, const Nodes& nodes);
+
+// Whether `node` may have a copy beside the wanted ones but `instead_of`; if not, why.
+Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_of, const Nodes& nodes);
+// Whether there are nodes enough for what it asks, heard or not.
+Status CheckRoom(const coord::Space& space, const Nodes& nodes);
+
+// Each makes the space's next generation.
+Status PlaceFirst(coord::Space& space, const Nodes& nodes);
+void MoveCopy(coord::Space& space, ReplicaId copy, ReplicaId to_node);
+// Towards what it asks for, as far as the nodes allow now; their `copies` follow. False: it is as before.
+bool Mend(coord::Space& space, Nodes& nodes);
+
+}  // namespace quorate::fleet

@@ -1,0 +1,42 @@
+// CopyReport: how one copy is, as its node says. Plain values, no thread rule.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/ids.h"
+
+namespace quorate::fleet {
+
+struct CopyReport {
+  GroupId group;
+  ReplicaId copy;
+  bool leads = false;
+  bool votes = false;
+  bool asleep = false;
+  bool alarmed = false;
+  std::uint64_t term = 0;
+  LogIndex applied = {};
+  Revision revision = 0;
+  std::uint64_t size_bytes = 0;
+  std::uint64_t load = 0;    // entries and read barriers a second
+  std::string trouble = {};  // why it does not run
+};
+
+using Reports = std::map<GroupId, std::vector<CopyReport>>;
+
+// Of a space: its leader's if it has one, else that of the copy that is furthest; null: nobody has answered.
+inline const CopyReport* Foremost(const Reports& reports, GroupId group) {
+  const auto found = reports.find(group);
+  if (found == reports.end()) return nullptr;
+  const auto rank = [](const CopyReport& report) { return std::tuple(report.leads, report.term, report.applied); };
+  const CopyReport* best = nullptr;
+  for (const CopyReport& report : found->second) {
+    if (best == nullptr || rank(report) > rank(*best)) best = &report;
+  }
+  return best;
+}
+
+}  // namespace quorate::fleet

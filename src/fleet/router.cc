@@ -1,0 +1,80 @@
+#include "fleet/router.h"
+
+#include <utility>
+
+namespace quorate::fleet {
+namespace {
+
+constexpr char kChannelMark = 'c';  // where the frames of replica/peer_message.h have their version
+constexpr std::size_t kHeadBytes = 2;
+
+}  // namespace
+
+void Router::Start(env::TransportListener& first_group) {
+  first_group_ = &first_group;
+  transport_.Start(this);
+}
+
+void Router::Listen(Channel channel, ChannelListener* listener) {
+  listeners_.erase(channel);
+  if (listener != nullptr) listeners_[channel] = listener;
+}
+
+Writer Router::Frame(Channel channel, std::size_t body_bytes) {
+  Writer frame(kHeadBytes + body_bytes);
+  frame.Put8(kChannelMark);
+  frame.Put8(static_cast<std::uint8_t>(channel));
+  return frame;
+}
+
+// Beats are counted, not time: a node that was itself held up blames nobody.
+void Router::Beat() {
+  for (auto& [seat, peer] : peers_) {
+    if (!peer.link) continue;
+    Send(peer.node, Frame(Channel::kHeartbeat));
+    if (++peer.beats_missed != silent_after_) continue;
+    for (const auto& [channel, listener] : listeners_) listener->OnSilent(peer.node);
+  }
+}
+
+const Router::Peer* Router::Find(ReplicaId node_or_copy) const {
+  const auto found = peers_.find(coord::SeatOf(node_or_copy));
+  return found == peers_.end() ? nullptr : &found->second;
+}
+
+bool Router::Hears(ReplicaId node_or_copy) const {
+  const Peer* peer = Find(node_or_copy);
+  return peer != nullptr && peer->link && peer->beats_missed < silent_after_;
+}
+
+void Router::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
+  PeerOf(peer) = {peer, link, incarnation};
+  first_group_->OnLinkUp(peer, link, incarnation);
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkUp(peer);
+}
+
+void Router::OnLinkDown(ReplicaId peer, LinkId link) {
+  PeerOf(peer) = {peer};
+  first_group_->OnLinkDown(peer, link);
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkDown(peer);
+}
+
+void Router::OnLinkRefused(ReplicaId peer) {
+  first_group_->OnLinkRefused(peer);
+  if (std::exchange(PeerOf(peer).refused, true)) return;
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkRefused(peer);
+}
+
+void Router::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
+  PeerOf(peer).beats_missed = 0;
+  const std::string_view bytes = frame.view();
+  if (bytes.size() >= kHeadBytes && bytes[0] == kChannelMark) {
+    const auto channel = static_cast<Channel>(bytes[1]);
+    if (channel == Channel::kHeartbeat) return;
+    const auto found = listeners_.find(channel);
+    if (found != listeners_.end()) return found->second->OnFrame(peer, frame.SliceOf(bytes.substr(kHeadBytes)));
+  }
+  first_group_->OnFrame(peer, link, std::move(frame));  // which counts what it cannot use
+}
+
+}  // namespace quorate::fleet

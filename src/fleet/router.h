@@ -1,0 +1,77 @@
+// Router: the node's links, for all that use them. Group 1 gets its frames as they came; every other frame names a
+// channel. One heartbeat for each pair of nodes stands for those that sleeping groups do not send.
+//
+// Owned by Fleet; the one listener of the node's transport. Thread rule: the home thread.
+// Invariant: a node without spaces sends nothing by itself, so an older build never meets these frames.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "base/bytes.h"
+#include "base/codec.h"
+#include "coord/space/types.h"
+#include "env/transport.h"
+
+namespace quorate::fleet {
+
+// On the wire: never used for anything else.
+enum class Channel : std::uint8_t {
+  kHeartbeat = 1,
+  kCopies = 2,
+  kCensus = 3,
+  kRemote = 4,
+  kTransactions = 5,
+  kBackups = 6
+};
+
+class ChannelListener {
+ public:
+  virtual ~ChannelListener() = default;
+  virtual void OnFrame(ReplicaId node, Bytes body) = 0;  // in order and at most once, as env::Transport's
+  virtual void OnLinkUp(ReplicaId) {}
+  virtual void OnLinkDown(ReplicaId) {}
+  virtual void OnLinkRefused(ReplicaId) {}  // once after a link has gone
+  virtual void OnSilent(ReplicaId) {}       // the link is there, and nothing comes
+};
+
+class Router final : public env::TransportListener {
+ public:
+  struct Peer {
+    ReplicaId node;
+    LinkId link = {};  // 0 = none
+    Incarnation incarnation = {};
+    bool refused = false;
+    std::uint64_t beats_missed = 0;
+  };
+
+  // A node is silent when this one has beaten `silent_after` times without hearing it.
+  Router(env::Transport& transport, std::uint64_t silent_after) : transport_(transport), silent_after_(silent_after) {}
+
+  void Start(env::TransportListener& first_group);          // and the transport
+  void Listen(Channel channel, ChannelListener* listener);  // null: nobody does any more
+
+  static Writer Frame(Channel channel, std::size_t body_bytes = 0);  // the body is written behind it
+  void Send(ReplicaId node, Writer frame) { transport_.Send(node, Bytes(std::move(frame).Take())); }
+  void Beat();
+
+  const Peer* Find(ReplicaId node_or_copy) const;  // null: never met
+  bool Hears(ReplicaId node_or_copy) const;        // linked, and not silent
+  const std::map<coord::Seat, Peer>& peers() const { return peers_; }
+
+  void OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) override;
+  void OnLinkDown(ReplicaId peer, LinkId link) override;
+  void OnLinkRefused(ReplicaId peer) override;
+  void OnFrame(ReplicaId peer, LinkId link, Bytes frame) override;
+
+ private:
+  Peer& PeerOf(ReplicaId node) { return peers_.try_emplace(coord::SeatOf(node), Peer{node}).first->second; }
+
+  env::Transport& transport_;
+  const std::uint64_t silent_after_;
+  env::TransportListener* first_group_ = nullptr;
+  std::map<Channel, ChannelListener*> listeners_;
+  std::map<coord::Seat, Peer> peers_;
+};
+
+}  // namespace quorate::fleet
