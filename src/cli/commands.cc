@@ -4,6 +4,7 @@
 
 #include "cli/flag_kinds.h"
 #include "cli/kubernetes/command.h"
+#include "cli/space/space_command.h"
 #include "cli/zookeeper/commands.h"
 
 namespace quorate::cli {
@@ -22,6 +23,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddEndpoint(app, action);
   AddStatus(app, action);
   AddMember(app, action);
+  space::AddSpace(app, action);
   AddSnapshot(app, action);
   AddRecover(app, action);
   AddUpgrade(app, action, tail);

@@ -22,19 +22,20 @@ struct Kind {
 constexpr Kind kKinds[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
-     "--verify-wait --fault-at --ttl --wait --hold --backup-age --every TTL "},
-    {FlagKind::kSize, " --key-bytes --value-bytes "},
-    {FlagKind::kList, " --endpoints --to --peer --pids --ignore --servers --voters SERVERS ENDPOINT DESTINATION "},
+     "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after TTL "},
+    {FlagKind::kSize, " --key-bytes --value-bytes --quota "},
+    {FlagKind::kList, " --endpoints --to --peer --pids --ignore --servers --voters --on SERVERS ENDPOINT DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
      "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep --if-version REVISION "
-     "TOKEN "},
+     "--copies --moves-at-once TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
      "--from-cacert --from-cert --from-key --from-user --from-password --new-user-password --config --consistency "
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
-     "--fence --force-write --who --owner --listen-probes --service-account --scratch PREFIX TICKET "
+     "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "
+     "TICKET "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // As CLI11 reads numbers. What it writes into is an integer if `whole`.

@@ -25,7 +25,7 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Servers", " serve local kubernetes upgrade recover "},
     {"Keys", " get put del txn watch compact kv dtx znode "},
     {"Coordination", " locks lock elect lease "},
-    {"Cluster", " doctor status endpoint member move-leader alarm defrag "},
+    {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},
     {"Data", " snapshot import make-mirror "},
     {"Users", " auth user role "},
     {"Measure and test", " check bench sim "},

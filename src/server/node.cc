@@ -49,6 +49,7 @@
 #include "server/process/first_process.h"
 #include "server/process/service_manager.h"
 #include "server/reactors/reactors.h"
+#include "server/spaces/fleet_node.h"
 #include "server/status/leader_report.h"
 #include "server/zookeeper/ensemble/first_start.h"
 #include "server/zookeeper/port.h"
@@ -68,6 +69,7 @@ constexpr std::uint64_t kAnswerShare = 4;  // of --memory, to one read
 constexpr std::uint64_t kAnswerBytesMin = 64 << 20;
 constexpr std::uint64_t kLeapBelow = 1024;  // by how much more than one a start may raise the incarnation
 constexpr std::uint64_t kKeepPositionsNs = 30'000'000'000;  // how far the others are
+constexpr std::uint64_t kQueuedBytesMax = 384 << 20;        // that wait for the log, of all groups
 constexpr std::uint64_t kProgressNs = 1'000'000'000;
 constexpr std::uint64_t kWayBackNs = std::uint64_t{86'400} * 1'000'000'000;  // to the former build, after an upgrade
 constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for what a message has besides the request
@@ -142,11 +144,7 @@ class Node {
       manager_.Stopping();
       stopping.emplace(manager_);
       if (drivers_) drivers_->End();
-      // As long as an election may take: waiting longer gains nothing.
-      host_->Stop(2 * config_.election_ns, [this](const Status& status) {
-        if (!status.ok()) LogWarn("the keyspace was not flushed: " + status.message());
-        executor_.Stop();
-      });
+      Stop();
     });
     LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
     if (edges_ > 0) {
@@ -178,6 +176,16 @@ class Node {
   bool dismissed() const { return returns_ || leaving_; }
 
  private:
+  void Stop() {
+    const std::uint64_t patience_ns = 2 * config_.election_ns;  // as long as an election may take
+    spaces_->fleet().copies().Stop(patience_ns, [this, patience_ns] {
+      host_->Stop(patience_ns, [this](const Status& status) {
+        if (!status.ok()) LogWarn("the keyspace was not flushed: " + status.message());
+        executor_.Stop();
+      });
+    });
+  }
+
   void Fail(const Status& why) {
     LogError("stopping: " + why.message());
     failure_ = why;
@@ -395,14 +403,20 @@ class Node {
     options.feature_level_delay_ns = kWayBackNs;
     options.auto_compaction = config_.auto_compaction;
     options.sender.rate_bytes = config_.snapshot_rate_bytes;
-    Result<std::unique_ptr<host::GroupHost>> host = host::GroupHost::Start(
-        std::move(options), {*log_, links(), *disk_, executor_, clock_}, AroundTheGroup(), std::move(opened_));
+    options.sender.allowance = std::make_shared<replica::SnapshotAllowance>();
+    const host::NodeServices services{*log_, links(), *disk_, executor_, clock_};
+    const host::Surroundings around = AroundTheGroup();
+    Result<std::unique_ptr<host::GroupHost>> host =
+        host::GroupHost::Start(options, services, around, std::move(opened_));
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
+    spaces_.emplace(spaces::FleetNode::Parts{config_, services, *store_, random_, *host_}, options,
+                    around.open_etcd_file);
+    RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
     OpenFronts();
     RETURN_IF_ERROR(OpenZooKeeper());
-    links().Start(&pulse_->listener());
+    spaces_->fleet().site().router.Start(pulse_->listener());
     if (config_.databases.empty()) return Status::Ok();
     drivers_.emplace(*frontend_, reactor_);
     return drivers_->Start(config_, executor_);
@@ -422,6 +436,7 @@ class Node {
     options.log_release_step_bytes =
         std::min(options.log_release_step_bytes, config_.log_keep_bytes / kReleaseStepsOfKeeping);
     options.refuse = [this]() -> std::optional<replica::Fate> {
+      if (log_->queued_bytes() > kQueuedBytesMax) return replica::Fate::kOverloaded;
       return log_->low_on_room() || store_->out_of_room() ? std::optional(replica::Fate::kNoRoom) : std::nullopt;
     };
     options.on_removed = [this] {
@@ -441,10 +456,12 @@ class Node {
     around.linked = [this] { return Linked(); };
     around.knows_level = [this](ReplicaId member) { return LevelOf(member); };
     around.prepare_to_grow = [this] { return ListenToPeers(); };
+    around.let_leave = [this](ReplicaId member) { return spaces_->fleet().admin().LetLeave(member); };
     around.troubles = [this] { return set_back_->Troubles(); };
     around.on_applied = [this] {
       reactors_->Publish();
       peer_table_->OnApplied();
+      spaces_->fleet().OnApplied();
     };
     around.on_present = around.on_applied;
     around.chores = [this] { DoChores(); };
@@ -464,6 +481,7 @@ class Node {
     peer_times_.Look(now, *transport_);
     set_back_->Tick(now);
     relocation_->Tick();
+    spaces_->fleet().Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->Keep();
@@ -613,6 +631,7 @@ class Node {
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
+  std::optional<spaces::FleetNode> spaces_;
   std::optional<SetBackMembers> set_back_;
   std::optional<Reception> reception_;
   std::optional<Relocation> relocation_;

@@ -17,6 +17,7 @@
 #include "frontend/etcd/http/query.h"
 #include "frontend/etcd/kv/range_stream_call.h"
 #include "frontend/etcd/services.h"
+#include "frontend/etcd/spaces/node_call.h"
 #include "frontend/etcd/standard_services.h"
 
 namespace quorate::frontend::etcd {
@@ -167,6 +168,22 @@ void AddLocks(MethodTable* table) {
   methods["quorate.v1.Locks/List"] = {.unary = kUnary<&Services::locks, &LocksService::List>};
 }
 
+// What the node answers itself, as it is named behind kOwnPackage.
+constexpr std::string_view kOwnPackage = "quorate.v1.";
+constexpr std::string_view kNodeMethods[] = {"quorate.v1.Spaces/Create",    "quorate.v1.Spaces/Update",
+                                             "quorate.v1.Spaces/Delete",    "quorate.v1.Spaces/Move",
+                                             "quorate.v1.Spaces/SetPolicy", "quorate.v1.Spaces/Describe",
+                                             "quorate.v1.Spaces/List",      "quorate.v1.Spaces/Balance"};
+
+template <std::size_t kPlace = 0>
+void AddNodeMethods(MethodTable* table) {
+  const UnaryMethod ask = [](Services& services, std::string_view message, const Reply& reply) {
+    AskNode(kNodeMethods[kPlace].substr(kOwnPackage.size()), services, message, reply);
+  };
+  (*table)[kNodeMethods[kPlace]] = {.unary = ask, .learner_too = true};
+  if constexpr (kPlace + 1 < std::size(kNodeMethods)) AddNodeMethods<kPlace + 1>(table);
+}
+
 void AddStandard(MethodTable* table) {
   auto& methods = *table;
   methods["grpc.health.v1.Health/Check"] = {
@@ -194,6 +211,7 @@ const MethodTable& Table() {
     AddRecipes(methods);
     AddLocks(methods);
     AddTransactions(methods);
+    AddNodeMethods(methods);
     AddStandard(methods);
     AddAuth(methods);
     for (auto& [name, method] : *methods) method.rule = RuleOf(PathOf(name));
@@ -267,15 +285,16 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::OpenAsServer(std::string_view pa
 }
 
 bool EtcdFrontend::HasService(std::string_view service) const {
-  constexpr std::array<std::string_view, 9> kOthers = {"quoratepb.Cluster",
-                                                       "quorate.v1.Locks",
-                                                       "quorate.v1.Transactions",
-                                                       "quorate.v1.Znodes",
-                                                       "v3lockpb.Lock",
-                                                       "v3electionpb.Election",
-                                                       "grpc.health.v1.Health",
-                                                       "grpc.reflection.v1.ServerReflection",
-                                                       "grpc.reflection.v1alpha.ServerReflection"};
+  constexpr std::array<std::string_view, 10> kOthers = {"quoratepb.Cluster",
+                                                        "quorate.v1.Spaces",
+                                                        "quorate.v1.Locks",
+                                                        "quorate.v1.Transactions",
+                                                        "quorate.v1.Znodes",
+                                                        "v3lockpb.Lock",
+                                                        "v3electionpb.Election",
+                                                        "grpc.health.v1.Health",
+                                                        "grpc.reflection.v1.ServerReflection",
+                                                        "grpc.reflection.v1alpha.ServerReflection"};
   if (std::find(kOthers.begin(), kOthers.end(), service) != kOthers.end()) return true;
   if (!service.starts_with(kPackage)) return false;
   service.remove_prefix(kPackage.size());

@@ -90,6 +90,7 @@ void AddOperations(Rules* rules) {
 }  // namespace
 
 Rule RuleOf(std::string_view path) {
+  if (path.starts_with("/quorate.v1.Spaces/")) return Rule::kAdmin;
   static const Rules& rules = *[] {
     auto* all = new Rules();
     AddKeyspace(all);

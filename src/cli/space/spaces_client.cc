@@ -1,0 +1,100 @@
+#include "cli/space/spaces_client.h"
+
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <memory>
+#include <utility>
+
+#include "frontend/json/writer.h"
+
+namespace quorate::cli::space {
+namespace {
+
+std::string SpacesPath(const char* method) {
+  return std::string("/quorate.v1.Spaces/") + method;
+}
+
+Status InOwnWords(const Status& status) {
+  if (status.code() != StatusCode::kUnimplemented) return status;
+  return Status::FailedPrecondition("this member does not know spaces: they take Quorate 0.5 or later on all members");
+}
+
+}  // namespace
+
+Status SpacesClient::Read(const char* method, const google::protobuf::Message& request,
+                          google::protobuf::Message* response) {
+  return InOwnWords(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kRead));
+}
+
+Status SpacesClient::Write(const char* method, const google::protobuf::Message& request,
+                           google::protobuf::Message* response) {
+  return InOwnWords(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kWrite));
+}
+
+Result<v1::SpaceInfo> SpacesClient::Describe(const std::string& name) {
+  v1::SpaceRequest request;
+  request.set_name(name);
+  v1::SpaceResponse response;
+  RETURN_IF_ERROR(Read("Describe", request, &response));
+  return response.space();
+}
+
+// A list is wanted most when the cluster has no leader.
+Result<v1::ListSpacesResponse> SpacesClient::List() {
+  const Result<etcdserverpb::StatusResponse> member = client_.MemberStatus();
+  if (!member.ok()) return member.status();
+  v1::ListSpacesRequest request;
+  request.set_serializable(member->leader() == 0);
+  if (request.serializable()) std::fputs("The cluster has no leader: this is what one member knows.\n", stderr);
+  v1::ListSpacesResponse response;
+  RETURN_IF_ERROR(Read("List", request, &response));
+  return response;
+}
+
+Status SpacesClient::Show(const google::protobuf::Message& message, const std::string& text) const {
+  std::string line;
+  if (json_) frontend::json::AppendMessage(message, &line);
+  const bool written = std::fputs((json_ ? line + "\n" : text).c_str(), stdout) >= 0 && std::fflush(stdout) == 0;
+  return written ? Status() : Status::Internal("cannot write to standard output");
+}
+
+CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action* action,
+                     std::function<Status(SpacesClient&)> run) {
+  const auto arguments = std::make_shared<ConnectionArguments>();
+  CLI::App& command = *space.add_subcommand(name, help);
+  AddConnectionOptions(command, arguments.get());
+  const Action act = [arguments, run = std::move(run), typed = std::string("space ") + name] {
+    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(*arguments);
+    if (!client.ok()) return FailToRun(typed, client.status().message());
+    SpacesClient spaces(**client, arguments->json);
+    const Status status = run(spaces);
+    return status.ok() ? kExitGood : Fail(typed, status);
+  };
+  command.callback([action, act] { *action = act; });
+  return command;
+}
+
+void AddSettings(CLI::App& command, v1::SpaceRequest* request) {
+  const auto text = [&](const char* flag, std::string* (v1::SpaceRequest::*field)(), const char* help) {
+    command.add_option_function<std::string>(
+        flag, [request, field](const std::string& given) { *(request->*field)() = given; }, help);
+  };
+  text("--protocol", &v1::SpaceRequest::mutable_protocol, "raft, paxos or zab, for good (default: the cluster's)");
+  command
+      .add_option_function<std::uint32_t>(
+          "--copies", [request](std::uint32_t copies) { request->set_copies(copies); }, "how many (default: 3)")
+      ->check(CLI::Range(1, 9));
+  text("--on", &v1::SpaceRequest::mutable_nodes, "the nodes that may have a copy, between commas; '' for any");
+  command.add_flag_function(
+      "--across-zones", [request](std::int64_t times) { request->set_across_zones(times > 0); },
+      "no two copies in one zone");
+  command.add_option_function<std::int64_t>(
+      "--quota", [request](std::int64_t bytes) { request->set_quota_bytes(bytes); },
+      "of keys and their history; 0 for none (default: the cluster's)");
+  text("--listen", &v1::SpaceRequest::mutable_listen, ":PORT that every node opens for its etcd clients; '' for none");
+  text("--listen-zookeeper", &v1::SpaceRequest::mutable_listen_zookeeper, "the same for ZooKeeper's");
+  text("--listen-consul", &v1::SpaceRequest::mutable_listen_consul, "the same for Consul's");
+  text("--listen-dns", &v1::SpaceRequest::mutable_listen_dns, "the same for DNS");
+}
+
+}  // namespace quorate::cli::space

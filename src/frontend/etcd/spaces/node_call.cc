@@ -1,0 +1,23 @@
+#include "frontend/etcd/spaces/node_call.h"
+
+#include <string>
+#include <utility>
+
+#include "frontend/etcd/services.h"
+#include "quorate/spaces.pb.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+// The gateway finds their descriptors only if something links them.
+[[gnu::used]] const void* const kSpacesDescriptors = &descriptor_table_quorate_2fspaces_2eproto;
+
+}  // namespace
+
+void AskNode(std::string_view method, Services& services, std::string_view message, const Reply& reply) {
+  if (message.size() > services.wiring.options.max_request_bytes) return reply.Fail(RequestTooLarge());
+  ReadThen<std::string>(services.wiring.backend, coord::NodeCall{std::string(method), std::string(message)}, reply,
+                        [reply](std::string answer, Revision) { reply.SendEncoded(std::move(answer)); });
+}
+
+}  // namespace quorate::frontend::etcd

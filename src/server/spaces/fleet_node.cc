@@ -1,0 +1,40 @@
+#include "server/spaces/fleet_node.h"
+
+#include <utility>
+
+#include "base/log.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+// Of --memory, for all spaces together.
+constexpr std::uint64_t kSpacesCacheShare = 4;
+constexpr std::uint64_t kSpacesBacklogShare = 8;
+
+fleet::FleetOptions FleetOptionsOf(const FleetNode::Parts& parts, const host::HostOptions& like,
+                                   host::OpenEtcdFile open_etcd_file) {
+  fleet::FleetOptions options = fleet::OptionsForSpaces(like);
+  options.machine.answer_bytes_max = parts.first_group.machine().answer_bytes_max();
+  options.cache_bytes = parts.config.memory_bytes / kSpacesCacheShare;
+  options.backlog_bytes = parts.config.memory_bytes / kSpacesBacklogShare;
+  options.open_etcd_file = std::move(open_etcd_file);
+  return options;
+}
+
+}  // namespace
+
+FleetNode::FleetNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file)
+    : parts_(parts),
+      fleet_(FleetOptionsOf(parts, like, std::move(open_etcd_file)), parts.node, parts.store, parts.random,
+             parts.first_group) {}
+
+Status FleetNode::Open() {
+  const std::uint64_t began_ns = parts_.node.clock.MonotonicNs();
+  RETURN_IF_ERROR(fleet_.copies().Open());
+  if (fleet_.copies().all().empty()) return Status::Ok();
+  LogInfo("copies of spaces that are open: " + std::to_string(fleet_.copies().all().size()) + ", in " +
+          std::to_string((parts_.node.clock.MonotonicNs() - began_ns) / 1'000'000) + " ms");
+  return Status::Ok();
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,33 @@
+// FleetNode: the spaces of one node, wired: the fleet, and the services over it.
+//
+// Made by Node once group 1 runs. Thread rule: the home thread.
+#pragma once
+
+#include "fleet/fleet.h"
+#include "server/config/config.h"
+#include "server/spaces/service.h"
+
+namespace quorate::server::spaces {
+
+class FleetNode {
+ public:
+  struct Parts {  // all outlive it
+    const ServeConfig& config;
+    host::NodeServices node;
+    store::Store& store;
+    env::Random& random;
+    host::GroupHost& first_group;
+  };
+  // `like`: what group 1 was started with.
+  FleetNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file);
+
+  Status Open();  // the copies that the log names; blocks
+  fleet::Fleet& fleet() { return fleet_; }
+
+ private:
+  const Parts parts_;
+  fleet::Fleet fleet_;
+  Service service_{parts_.config, fleet_};
+};
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,19 @@
+// The messages of quorate.v1.Spaces, from the fleet's values and into them. Plain functions, any thread.
+#pragma once
+
+#include "base/result.h"
+#include "coord/space/table.h"
+#include "fleet/placement.h"
+#include "fleet/report.h"
+#include "quorate/spaces.pb.h"
+
+namespace quorate::server::spaces {
+
+// Changes what `asked` gives. Name and protocol are not among that.
+Status TakeSettings(const v1::SpaceRequest& asked, coord::Space& space);
+
+v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports);
+v1::ListSpacesResponse ListOf(const coord::SpaceTable& table, const fleet::Nodes& nodes, const fleet::Reports& reports);
+std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_copy);
+
+}  // namespace quorate::server::spaces
