@@ -216,7 +216,7 @@ void H2ServerSession::AfterFlush() {
   if (!over_total_cap()) context_.feed();  // what this socket took may be what others waited for
   if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
   if (!waiting_.empty()) AwaitRoom();
-  if (!context_.crowded || !calls_.empty() || draining_ || refusing_ || !context_.crowded()) return;
+  if (!context_.better_elsewhere || !calls_.empty() || draining_ || refusing_ || !context_.better_elsewhere()) return;
   if (std::unique_ptr<MovingConnection> moving = Leave()) context_.move(this, std::move(moving));
 }
 

@@ -1,7 +1,5 @@
 #include "net/h2_transport.h"
 
-#include <unistd.h>
-
 #include <utility>
 
 #include "base/check.h"
@@ -28,16 +26,13 @@ void H2Transport::Run(std::string_view first, TransportBytes* bytes) {
 }
 
 MovingConnection::~MovingConnection() {
-  if (socket >= 0) ::close(socket);
   if (session != nullptr) nghttp2_session_del(session);
 }
 
 std::unique_ptr<MovingConnection> H2Transport::Leave() {
-  if (unsent_bytes() > 0 || nghttp2_session_want_write(session_) != 0) return nullptr;
-  const int socket = stream_->Release();
-  if (socket < 0) return nullptr;
+  if (unsent_bytes() > 0 || nghttp2_session_want_write(session_) != 0 || !stream_->Detach()) return nullptr;
   closed_ = true;
-  return std::make_unique<MovingConnection>(socket, std::exchange(session_, nullptr));
+  return std::make_unique<MovingConnection>(std::move(stream_), std::exchange(session_, nullptr));
 }
 
 void H2Transport::RunOn(nghttp2_session* session, TransportBytes* bytes) {

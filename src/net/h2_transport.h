@@ -32,12 +32,13 @@ struct TransportBytes {
 
 // A connection on its way to another reactor. What nobody has taken out of it is closed.
 struct MovingConnection {
-  MovingConnection(int socket_in, nghttp2_session* session_in) : socket(socket_in), session(session_in) {}
+  MovingConnection(std::unique_ptr<Stream> stream_in, nghttp2_session* session_in)
+      : stream(std::move(stream_in)), session(session_in) {}
   MovingConnection(const MovingConnection&) = delete;
   MovingConnection& operator=(const MovingConnection&) = delete;
   ~MovingConnection();
 
-  int socket;
+  std::unique_ptr<Stream> stream;  // detached
   nghttp2_session* session;
 };
 

@@ -182,11 +182,22 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     return open;
   }
 
-  // Counts a connection for the other listener that has the fewest, and calls `take` with that on its thread.
+  // Of the listener that accepts, from any thread. Who comes to it leaves the others two short of a crowd: nobody is
+  // sent to and fro.
+  bool Crowded() const { return AtOthers() >= kCrowd; }
+  bool HasRoom() const { return assigned < limits.connections_kept && !Crowded(); }
+
+  // From the listener that accepts, connections go to who has the fewest; from the others, back to it.
+  Impl* Taker() const {
+    if (this != port->front()) return port->front();
+    return *std::min_element(port->begin() + 1, port->end(),
+                             [](const Impl* a, const Impl* b) { return a->assigned < b->assigned; });
+  }
+
+  // Counts a connection for another listener, and calls `take` with that on its thread.
   template <class Take>
   void HandOver(Take take) {
-    Impl* const taker = *std::min_element(port->begin() + 1, port->end(),
-                                          [](const Impl* a, const Impl* b) { return a->assigned < b->assigned; });
+    Impl* const taker = Taker();
     ++taker->assigned;
     boost::asio::post(taker->context.reactor.context(), [taker, take = std::move(take)]() mutable {
       if (taker->accepting) return take(*taker);
@@ -198,8 +209,8 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     Forget(from);
     HandOver([moving = std::move(moving)](Impl& taker) {
       ++taker.metrics.connections_open;
-      const auto session = std::make_shared<H2ServerSession>(
-          taker.context, std::make_unique<TcpStream>(taker.context.reactor, std::exchange(moving->socket, -1)));
+      moving->stream->Attach(taker.context.reactor);
+      const auto session = std::make_shared<H2ServerSession>(taker.context, std::move(moving->stream));
       taker.connections.emplace(session.get(), session);
       session->Continue(std::exchange(moving->session, nullptr));
     });
@@ -210,7 +221,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
       ++metrics.connections_refused;
       return;  // the socket closes itself
     }
-    if (port->size() == 1 || (tls == nullptr && assigned < limits.connections_kept && !context.crowded())) {
+    if (port->size() == 1 || (tls == nullptr && HasRoom())) {
       ++assigned;
       return Add(std::move(socket), tls.get());
     }
@@ -251,7 +262,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   // All listeners of the port; the first accepts.
   std::shared_ptr<std::vector<Impl*>> port = std::make_shared<std::vector<Impl*>>(1, this);
   std::atomic<std::size_t> assigned = 0;  // its connections, with those on their way to it
-  bool accepting = true;
+  std::atomic<bool> accepting = true;
   ServerMetrics metrics;
   std::vector<std::shared_ptr<Acceptor>> acceptors;
   boost::asio::steady_timer stuck_check;
@@ -286,10 +297,15 @@ Result<std::uint16_t> Listener::Bind(const std::string& host, std::uint16_t port
 }
 
 void Listener::ShareWith(Listener& other) {
-  impl_->context.crowded = [impl = impl_.get()] { return impl->AtOthers() >= kCrowd; };
-  impl_->context.move = [impl = impl_.get()](ServerConnection* from, auto moving) {
-    impl->Move(from, std::move(moving));
+  Impl* const first = impl_.get();
+  // Two others may have seen the same room.
+  first->context.better_elsewhere = [first] {
+    return first->assigned > first->limits.connections_kept || first->Crowded();
   };
+  other.impl_->context.better_elsewhere = [first] { return first->accepting && first->HasRoom(); };
+  for (Impl* const impl : {first, other.impl_.get()}) {
+    impl->context.move = [impl](ServerConnection* from, auto moving) { impl->Move(from, std::move(moving)); };
+  }
   impl_->port->push_back(other.impl_.get());
   other.impl_->port = impl_->port;
   other.impl_->context.held.Join(impl_->context.held);

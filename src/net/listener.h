@@ -29,7 +29,7 @@ namespace quorate::net {
 
 struct ServerLimits {
   std::size_t max_connections = 16'384;
-  std::size_t connections_kept = 0;       // by a listener that shares its port; never those with TLS
+  std::size_t connections_kept = 0;       // by a listener that shares its port
   std::size_t connections_awake = 1'000;  // over it, one that has made no call yet keeps no HTTP/2 session
   // etcd sets none; 4,096 is more than etcdctl, Kubernetes or a lock service keep open on one connection (etcd's own
   // clients share one stream among their watches), and bounds what a connection may hold.
@@ -111,8 +111,8 @@ struct ServerContext {
   std::function<void(ServerConnection*)> forget;           // the connection is closed
   std::function<void(const std::string& who, const std::string& why)> complain;      // into the log, not too often
   std::function<void(ServerConnection*, std::shared_ptr<ServerConnection>)> become;  // the first is now the second
-  // Of a listener that accepts for others: whether its connections should go to them, and one that does.
-  std::function<bool()> crowded = nullptr;
+  // Of a listener that shares its port: whether a connection should go to another, and one that does.
+  std::function<bool()> better_elsewhere = nullptr;
   std::function<void(ServerConnection*, std::unique_ptr<MovingConnection>)> move = nullptr;
   SharedSum held = {};
   SharedSum unfinished = {};
@@ -136,8 +136,9 @@ class Listener {
   // has no port. UNAVAILABLE names address and reason, and gives all back.
   Result<std::uint16_t> Bind(const std::string& host, std::uint16_t port,
                              std::shared_ptr<env::TlsContext> tls = nullptr);
-  // `other`, of another reactor, takes connections that this one accepts: each goes to who has the fewest, for good.
-  // This one keeps connections_kept while the others have few; then those of HTTP/2 follow when no call is open.
+  // `other`, of another reactor, takes connections that this one accepts: each goes to who has the fewest.
+  // This one keeps connections_kept while the others have few, and shakes no hands for TLS. To keep it so, those of
+  // HTTP/2 move either way when no call is open.
   // Before that reactor runs; no reactor of the port runs any more when the first of its listeners is destroyed. Each
   // is drained and closed by itself.
   void ShareWith(Listener& other);

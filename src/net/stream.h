@@ -14,6 +14,8 @@
 
 namespace quorate::net {
 
+class Reactor;
+
 class StreamEvents {
  public:
   virtual ~StreamEvents() = default;
@@ -40,8 +42,10 @@ class Stream {
   virtual std::string peer() const = 0;  // "host:port"
   // Where bytes may be sent beside Write, since they leave as they are; -1: nowhere.
   virtual int socket() const { return -1; }
-  // Closes the stream but not its socket, which is the caller's then. -1: it cannot now, and nothing has happened.
-  virtual int Release() { return -1; }
+  // Leaves its reactor and forgets who waits; any thread may then Attach it to its own, or destroy it. False: it cannot
+  // now, and nothing has happened.
+  virtual bool Detach() { return false; }
+  virtual void Attach(Reactor&) {}
   // TLS, which has a handshake before the first byte.
   virtual bool handshaking() const { return false; }
   virtual std::string protocol() const { return {}; }          // what ALPN agreed on; empty: nothing

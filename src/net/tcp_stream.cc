@@ -37,9 +37,6 @@ TcpStream::TcpStream(Reactor& reactor, boost::asio::generic::stream_protocol::so
   token_ = readiness_->Add(fd_, this);
 }
 
-TcpStream::TcpStream(Reactor& reactor, int released)
-    : readiness_(reactor.readiness()), fd_(released), token_(readiness_->Add(fd_, this)) {}
-
 IoResult TcpStream::Failure(bool* ready) {
   if (errno != EAGAIN && errno != EWOULDBLOCK) return {IoResult::State::kClosed, 0};
   *ready = false;
@@ -130,19 +127,24 @@ void TcpStream::TellWriter() {
 
 void TcpStream::Close() {
   if (fd_ < 0) return;
-  readiness_->Remove(token_, fd_);
+  if (readiness_ != nullptr) readiness_->Remove(token_, fd_);
   ahead_ = {};
   ::close(std::exchange(fd_, -1));
   const auto reader = std::move(reader_);  // the last owner of this may be among them
   const auto writer = std::move(writer_);
 }
 
-int TcpStream::Release() {
-  if (fd_ < 0 || !ahead_.empty()) return -1;
-  readiness_->Remove(token_, fd_);
+bool TcpStream::Detach() {
+  if (fd_ < 0 || !ahead_.empty()) return false;
+  std::exchange(readiness_, nullptr)->Remove(token_, fd_);
   const auto reader = std::move(reader_);
   const auto writer = std::move(writer_);
-  return std::exchange(fd_, -1);
+  return true;
+}
+
+void TcpStream::Attach(Reactor& reactor) {
+  readiness_ = reactor.readiness();
+  token_ = readiness_->Add(fd_, this);
 }
 
 bool TcpStream::EndWrites() {

@@ -18,7 +18,6 @@ class TcpStream final : public Stream, private Readiness::Socket {
   // Takes a connected socket; switches Nagle off and keepalive on (a peer that vanished is noticed after about two
   // minutes).
   TcpStream(Reactor& reactor, boost::asio::generic::stream_protocol::socket socket);
-  TcpStream(Reactor& reactor, int released);  // by another
   ~TcpStream() override { Close(); }
 
   IoResult Read(std::span<char> into) override;
@@ -26,7 +25,8 @@ class TcpStream final : public Stream, private Readiness::Socket {
   void WaitReadable(std::shared_ptr<StreamEvents> events) override;
   void WaitWritable(std::shared_ptr<StreamEvents> events) override;
   void Close() override;
-  int Release() override;
+  bool Detach() override;
+  void Attach(Reactor& reactor) override;
   bool EndWrites() override;
   std::string peer() const override;
   int socket() const override { return fd_; }
@@ -49,7 +49,7 @@ class TcpStream final : public Stream, private Readiness::Socket {
     bool to_write = true;
     bool hung_up = false;  // there is an end to be read, whatever a short read says
   } ready_;
-  std::shared_ptr<Readiness> readiness_;
+  std::shared_ptr<Readiness> readiness_;  // null while it is detached
   int fd_;
   Readiness::Token token_;
   std::shared_ptr<StreamEvents> reader_;  // waits

@@ -50,7 +50,7 @@ struct ReadAfterWrite final : StreamEvents {
 class TlsStream::Impl final : public StreamEvents, public std::enable_shared_from_this<Impl> {
  public:
   Impl(Reactor& reactor, std::unique_ptr<Stream> below)
-      : context_(reactor.context()), below_(std::move(below)), wire_(*below_) {}
+      : context_(&reactor.context()), below_(std::move(below)), wire_(*below_) {}
 
   void Begin(std::unique_ptr<TlsSession> session, bool names) {
     session_ = std::move(session);
@@ -88,7 +88,7 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
       return StartHandshake();
     }
     if (may_hold_more_) {
-      boost::asio::post(context_, [self = shared_from_this(), events = std::move(events)] {
+      boost::asio::post(*context_, [self = shared_from_this(), events = std::move(events)] {
         if (!self->closed_) events->OnReadable();
       });
     } else if (read_wants_write_) {
@@ -112,6 +112,14 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
     below_->Close();
     reader_ = nullptr;
     writer_ = nullptr;
+  }
+
+  // While it may hold more, the loop is about to tell its reader.
+  bool Detach() { return session_->established() && !over() && !may_hold_more_ && below_->Detach(); }
+
+  void Attach(Reactor& reactor) {
+    context_ = &reactor.context();
+    below_->Attach(reactor);
   }
 
   bool EndWrites() {
@@ -164,7 +172,7 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
   }
 
   void Tell() {
-    boost::asio::post(context_, [self = shared_from_this()] {
+    boost::asio::post(*context_, [self = shared_from_this()] {
       const auto reader = std::exchange(self->reader_, nullptr);
       const auto writer = std::exchange(self->writer_, nullptr);
       if (reader != nullptr && !self->closed_) reader->OnReadable();
@@ -172,7 +180,7 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
     });
   }
 
-  boost::asio::io_context& context_;
+  boost::asio::io_context* context_;
   std::unique_ptr<Stream> below_;
   Wire wire_;
   std::unique_ptr<TlsSession> session_;
@@ -220,6 +228,12 @@ void TlsStream::WaitWritable(std::shared_ptr<StreamEvents> events) {
 }
 void TlsStream::Close() {
   impl_->Close();
+}
+bool TlsStream::Detach() {
+  return impl_->Detach();
+}
+void TlsStream::Attach(Reactor& reactor) {
+  impl_->Attach(reactor);
 }
 bool TlsStream::EndWrites() {
   return impl_->EndWrites();

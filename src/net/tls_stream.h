@@ -29,6 +29,8 @@ class TlsStream final : public Stream {
   void WaitReadable(std::shared_ptr<StreamEvents> events) override;
   void WaitWritable(std::shared_ptr<StreamEvents> events) override;
   void Close() override;
+  bool Detach() override;
+  void Attach(Reactor& reactor) override;
   bool EndWrites() override;
   std::string peer() const override;
   bool handshaking() const override;

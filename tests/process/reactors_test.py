@@ -70,20 +70,38 @@ def status_metrics_and_log_speak_of_all_reactors():
         assert "reactors for clients beside the home thread: 3" in member.log_text()
 
 
-def a_lone_connection_leaves_home_when_others_come():
-    with Cluster(1, flags=FLAGS) as cluster:
-        member = cluster.members[0]
-        wait_for("former connections to be closed", lambda: spread(member) == [0, 0, 0, 0])
-        load = bench(member, "put --conns 1 --seconds 600")
-        try:
-            wait_for("the load at home", lambda: member.metric("quorate_revision") > 10 and spread(member) == [1, 0, 0, 0])
-            others = [connect(member) for _ in range(4)]
-            wait_for("it to move", lambda: spread(member) == [0, 2, 2, 1])
-            revision = int(call(others[0], "kv/range", key=KEY)["header"]["revision"])
-            wait_for("it to go on", lambda: member.metric("quorate_revision") > revision + 10)
-        finally:
-            load.kill()
-            load.wait()
+def start_with_tls(cluster):
+    member, ca, port = cluster.members[0], Ca(cluster.directory, "ca"), free_ports(1)[0]
+    certificate, key = ca.issue("first", "server")
+    member.also_listens = [f"https://127.0.0.1:{port}"]
+    member.start("--cert-file", str(certificate), "--key-file", str(key))
+    wait_for("the member", lambda: "is serving" in member.log_text())
+    return member, ca, port
+
+
+def a_lone_connection_is_at_home_while_no_others_are_there():
+    with Cluster(1, flags=FLAGS, start=False) as cluster:
+        member, ca, port = start_with_tls(cluster)
+        cluster.wait_healthy()
+
+        def goes_on(where):
+            wait_for(f"the connections to be {where}", lambda: spread(member) == where)
+            revision = member.metric("quorate_revision")
+            wait_for("the load to go on", lambda: member.metric("quorate_revision") > revision + 10)
+
+        for target in ([member.etcd], [f"https://127.0.0.1:{port}", "--cacert", str(ca.file)]):
+            wait_for("former connections to be closed", lambda: spread(member) == [0, 0, 0, 0])
+            load = subprocess.Popen([QUORATE, *"bench put --conns 1 --seconds 600 --endpoints".split(), *target], stdout=subprocess.DEVNULL)
+            try:
+                goes_on([1, 0, 0, 0])
+                others = [connect(member) for _ in range(4)]
+                goes_on([0, 2, 2, 1])
+                for other in others:
+                    other.close()
+                goes_on([1, 0, 0, 0])
+            finally:
+                load.kill()
+                load.wait()
 
 
 def users_are_asked_for_on_all_reactors_at_once():
@@ -149,13 +167,9 @@ def connections_that_come_and_go_leave_nothing():
         wait_for("its sockets to be closed", lambda: sockets() <= before)
 
 
-def tls_is_the_edges_work_and_all_take_a_new_certificate():
+def handshakes_are_the_edges_work_and_all_take_a_new_certificate():
     with Cluster(1, flags=FLAGS, start=False) as cluster:
-        member, ca, port = cluster.members[0], Ca(cluster.directory, "ca"), free_ports(1)[0]
-        certificate, key = ca.issue("first", "server")
-        member.also_listens = [f"https://127.0.0.1:{port}"]
-        member.start("--cert-file", str(certificate), "--key-file", str(key))
-        wait_for("the member", lambda: "is serving" in member.log_text())
+        member, ca, port = start_with_tls(cluster)
         context = ssl.create_default_context(cafile=ca.file)
         kept = []
         for count, name in enumerate(("first", "second"), 1):
@@ -192,5 +206,5 @@ def sigterm_under_load_hands_over_and_closes_every_connection():
 if __name__ == "__main__":
     run([status_metrics_and_log_speak_of_all_reactors, users_are_asked_for_on_all_reactors_at_once, the_limit_of_connections_is_that_of_all_reactors,
          answers_that_nobody_takes_are_bounded_over_all_reactors, connections_that_come_and_go_leave_nothing,
-         a_lone_connection_leaves_home_when_others_come,
-         tls_is_the_edges_work_and_all_take_a_new_certificate, sigterm_under_load_hands_over_and_closes_every_connection])
+         a_lone_connection_is_at_home_while_no_others_are_there,
+         handshakes_are_the_edges_work_and_all_take_a_new_certificate, sigterm_under_load_hands_over_and_closes_every_connection])

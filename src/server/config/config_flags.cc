@@ -144,7 +144,7 @@ const std::vector<FlagSpec>& LimitFlags() {
        "threads for clients' connections beside the home thread, 0 to 64; without it none on two cores, else one less "
        "than the cores, at most 6"},
       {"home-connections", &Flags::home_connections, Kind::kNumber, Group::kLimits, "NUMBER", "1", "connections",
-       "how many connections without TLS the home thread serves itself when there are --reactors: they are answered "
+       "how many connections the home thread serves itself when there are --reactors: they are answered "
        "sooner"},
       {"snapshot-rate", &Flags::snapshot_rate, Kind::kSize, Group::kLimits, "SIZE", "0", "bytes a second",
        "what snapshots sent to other members may take, like 50MiB; 0 = no limit"},
