@@ -54,7 +54,7 @@ find_library(OPENSSL_SSL_STATIC libssl.a REQUIRED)
 find_library(OPENSSL_CRYPTO_STATIC libcrypto.a REQUIRED)
 add_library(quorate_openssl INTERFACE)
 target_link_libraries(quorate_openssl INTERFACE ${OPENSSL_SSL_STATIC} ${OPENSSL_CRYPTO_STATIC} dl Threads::Threads)
-target_link_options(quorate_openssl INTERFACE -Wl,--exclude-libs,libssl.a:libcrypto.a)
+target_link_options(quorate_openssl INTERFACE -Wl,--exclude-libs,libssl.a,--exclude-libs,libcrypto.a)  # mold 1.10 never ends on a list
 
 add_library(quorate_options INTERFACE)
 target_include_directories(quorate_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
