@@ -30,8 +30,8 @@ class Crossing {
         to_edge_(home.executor(), edge, [&home] { home.Publish(); }),
         intake_(std::move(intake)) {}
 
-  void ToHome(Mailbox::Task task) {
-    to_home_.Add(std::move(task));
+  void ToHome(Mailbox::Task task, std::span<const std::byte> data = {}) {
+    to_home_.Add(std::move(task), data);
     const std::uint64_t sent = ++tasks_ * kTaskBytes + intake_.bytes_read();
     if (sent - sent_ < kReceiptBytes) return;
     sent_ = sent;

@@ -13,9 +13,9 @@ constexpr std::size_t kTasksKept = 4'096;  // the room that a burst took beyond 
 Mailbox::Mailbox(env::Executor& sender, env::Executor& receiver, Task before_sending)
     : sender_(sender), receiver_(receiver), before_sending_(std::move(before_sending)) {}
 
-void Mailbox::Add(Task task) {
+void Mailbox::Add(Task task, std::span<const std::byte> data) {
   if (gathered_.empty()) sender_.Post([this] { Send(); });
-  gathered_.push_back(std::move(task));
+  gathered_.push_back({std::move(task), data});
   ++mark_;
 }
 
@@ -39,7 +39,12 @@ void Mailbox::Receive() {
     const std::lock_guard lock(mutex_);
     running_.swap(crossing_);
   }
-  for (Task& task : running_) std::exchange(task, nullptr)();
+  for (auto letter = running_.begin(); letter != running_.end(); ++letter) {
+    if (const auto next = letter + 1; next != running_.end()) {
+      for (std::size_t at = 0; at < next->data.size(); at += kCacheLine) __builtin_prefetch(&next->data[at], 1);
+    }
+    std::exchange(letter->task, nullptr)();
+  }
   running_.clear();
   if (running_.capacity() > kTasksKept) running_.shrink_to_fit();
 }

@@ -7,9 +7,11 @@
 // watches.h).
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <mutex>
+#include <span>
 #include <vector>
 
 #include "env/executor.h"
@@ -23,7 +25,8 @@ class Mailbox {
   // `before_sending` is called whenever tasks are about to cross.
   Mailbox(env::Executor& sender, env::Executor& receiver, Task before_sending);
 
-  void Add(Task task);
+  // `data`: what the task will work on. It lies in the sender's cache, and is fetched while the task before runs.
+  void Add(Task task, std::span<const std::byte> data = {});
   void Send();  // now, not at the turn's end
   // Changes when a task is added or sent: while it stays, the last task is the last, and still the sender's to change.
   std::uint64_t mark() const { return mark_; }
@@ -31,16 +34,21 @@ class Mailbox {
  private:
   static constexpr std::size_t kCacheLine = 64;
 
+  struct Letter {
+    Task task;
+    std::span<const std::byte> data;
+  };
+
   void Receive();
 
   env::Executor& sender_;
   env::Executor& receiver_;
   const Task before_sending_;
-  std::vector<Task> gathered_;
+  std::vector<Letter> gathered_;
   std::uint64_t mark_ = 0;
   alignas(kCacheLine) std::mutex mutex_;
-  std::vector<Task> crossing_;  // under the lock; unless it is empty, the receiver was told
-  std::vector<Task> running_;   // the receiver's
+  std::vector<Letter> crossing_;  // under the lock; unless it is empty, the receiver was told
+  std::vector<Letter> running_;   // the receiver's
 };
 
 }  // namespace quorate::edge

@@ -53,7 +53,7 @@ class Trips {
   void Begin(Question&& question, std::function<void(Value)>&& done, Ask ask) {
     Trip& trip = open_.emplace_front(*this, std::move(question), std::move(done));
     trip.place_ = open_.begin();
-    crossing_.ToHome([&trip, ask = std::move(ask)] { ask(trip); });
+    crossing_.ToHome([&trip, ask = std::move(ask)] { ask(trip); }, std::as_bytes(std::span(&trip, 1)));
   }
 
  private:

@@ -76,6 +76,8 @@ class KeyHistory {
   // Forgets what compaction at `at` does not keep and appends it to `dropped`. True if nothing is left; the key then is
   // to be erased.
   bool Compact(Revision at, std::vector<Point>* dropped);
+  // Append will be called soon: where it writes is seldom in the cache.
+  void ExpectAppend() const { __builtin_prefetch(older_.end(), 1); }
   std::size_t older_count() const { return older_.size(); }
 
   std::uint32_t slot = 0;  // of the newest record in the ValueCache; 0 = not there

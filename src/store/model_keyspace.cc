@@ -130,6 +130,7 @@ void ModelKeyspace::Put(std::string_view key, Bytes value, std::int64_t lease, s
   Revision create = next;
   std::int64_t version = 1;
   if (history != nullptr && history->alive()) {
+    history->ExpectAppend();
     create = history->meta().create;
     version = history->meta().version + 1;
   } else if (history != nullptr && QUORATE_BUG(mvcc_version_survives_deletion)) {
