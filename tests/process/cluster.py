@@ -284,6 +284,9 @@ class Cluster:
 
 def run(tests):
     """Runs the test functions given on the command line by name, or all; prints the closing line that CI counts."""
+    names = [test.__name__ for test in tests]
+    if unknown := [name for name in sys.argv[1:] if name not in names]:
+        sys.exit("\n  ".join([f"no test is called {unknown[0]}; there are:", *names]))
     wanted = [test for test in tests if len(sys.argv) < 2 or test.__name__ in sys.argv[1:]]
     failed = 0
     for test in wanted:
