@@ -70,10 +70,10 @@ def status_metrics_and_log_speak_of_all_reactors():
         assert "reactors for clients beside the home thread: 3" in member.log_text()
 
 
-def start_with_tls(cluster):
+def start_with_tls(cluster, *also):
     member, ca, port = cluster.members[0], Ca(cluster.directory, "ca"), free_ports(1)[0]
     certificate, key = ca.issue("first", "server")
-    member.also_listens = [f"https://127.0.0.1:{port}"]
+    member.also_listens = [f"https://127.0.0.1:{port}", *also]
     member.start("--cert-file", str(certificate), "--key-file", str(key))
     wait_for("the member", lambda: "is serving" in member.log_text())
     return member, ca, port
@@ -81,20 +81,21 @@ def start_with_tls(cluster):
 
 def a_lone_connection_is_at_home_while_no_others_are_there():
     with Cluster(1, flags=FLAGS, start=False) as cluster:
-        member, ca, port = start_with_tls(cluster)
-        cluster.wait_healthy()
+        plain = free_ports(1)[0]
+        member, ca, port = start_with_tls(cluster, f"http://127.0.0.1:{plain}")
+        wait_for("the member", lambda: "this member leads" in member.log_text())
 
         def goes_on(where):
             wait_for(f"the connections to be {where}", lambda: spread(member) == where)
             revision = member.metric("quorate_revision")
             wait_for("the load to go on", lambda: member.metric("quorate_revision") > revision + 10)
 
-        for target in ([member.etcd], [f"https://127.0.0.1:{port}", "--cacert", str(ca.file)]):
+        for target in ([f"127.0.0.1:{plain}"], [f"https://127.0.0.1:{port}", "--cacert", str(ca.file)]):
             wait_for("former connections to be closed", lambda: spread(member) == [0, 0, 0, 0])
             load = subprocess.Popen([QUORATE, *"bench put --conns 1 --seconds 600 --endpoints".split(), *target], stdout=subprocess.DEVNULL)
             try:
                 goes_on([1, 0, 0, 0])
-                others = [connect(member) for _ in range(4)]
+                others = [socket.create_connection(("127.0.0.1", plain)) for _ in range(4)]
                 goes_on([0, 2, 2, 1])
                 for other in others:
                     other.close()
