@@ -1,6 +1,5 @@
 #include "replica/sleep.h"
 
-#include "base/bug.h"
 #include "consensus/quorum/quorum.h"
 
 namespace quorate::replica {
@@ -55,8 +54,7 @@ void Sleep::Conclude() {
 void Sleep::OnLinkChanged(ReplicaId peer) {
   if (after_ticks_ == 0) return;
   const std::optional<ReplicaId>& leader = group_.leadership().leader;
-  const bool back = driver_.linked(peer) && !QUORATE_BUG(replica_sleeps_through_a_return);
-  if (leader == self_ ? back || !HasLinksToAQuorum() : !leader || leader == peer) {
+  if (leader == self_ ? driver_.linked(peer) || !HasLinksToAQuorum() : !leader || leader == peer) {
     trying_ = Trying::kNot;
     Wake();
   }

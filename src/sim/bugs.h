@@ -29,6 +29,7 @@ struct SeededBug {
 std::vector<SeededBug> RaftBugs();
 std::vector<SeededBug> PaxosBugs();
 std::vector<SeededBug> ZabBugs();
+std::vector<SeededBug> FleetBugs();
 std::vector<SeededBug> SharedBugs();
 #endif
 

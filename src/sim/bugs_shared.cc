@@ -301,7 +301,7 @@ std::vector<SeededBug> ZnodeBugs() {
 
 std::vector<SeededBug> SharedBugs() {
   std::vector<SeededBug> bugs = HostBugs();
-  for (auto* list : {&KeyspaceBugs, &StoreBugs, &LockBugs, &ZooKeeperSessionBugs, &ZnodeBugs}) {
+  for (auto* list : {&FleetBugs, &KeyspaceBugs, &StoreBugs, &LockBugs, &ZooKeeperSessionBugs, &ZnodeBugs}) {
     for (SeededBug& bug : list()) bugs.push_back(std::move(bug));
   }
   return bugs;

@@ -159,4 +159,16 @@ Verdict CheckDurability(const History& history, ReplicaId member, Revision compa
   return std::nullopt;
 }
 
+Verdict CheckDurability(const History& history, ReplicaId member, const coord::Machine& machine) {
+  const auto read = [&](const std::string& key, Revision at) -> std::optional<SeenValue> {
+    coord::RangeRequest range;
+    range.key = key;
+    range.revision = at;
+    const Result<coord::RangeResponse> found = machine.Range(range);
+    if (!found.ok() || found->kvs.empty()) return std::nullopt;
+    return SeenValue{found->kvs[0].value.ToString(), found->kvs[0].mod_revision};
+  };
+  return CheckDurability(history, member, machine.compact_revision(), read);
+}
+
 }  // namespace quorate::sim

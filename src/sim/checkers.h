@@ -112,5 +112,6 @@ Verdict CheckLinearizability(const History& history);
 using ReadAt = std::function<std::optional<SeenValue>(const std::string& key, Revision at)>;
 // Every acknowledged write above `compacted` is what `read` finds at its revision.
 Verdict CheckDurability(const History& history, ReplicaId member, Revision compacted, const ReadAt& read);
+Verdict CheckDurability(const History& history, ReplicaId member, const coord::Machine& machine);
 
 }  // namespace quorate::sim

@@ -28,6 +28,7 @@ struct ClusterOptions {
   StorageOptions storage;                // sync_max_ns is drawn for each member
   std::uint64_t skew_permille_max = 20;  // of the clocks' rates, either way
   bool by_table = false;                 // the members follow the member table, as those of a server do
+  bool spaces = false;                   // REQUIRES by_table
   bool lives = false;                    // members remember each other's, so that one may be set back
   std::uint64_t older_permille = 0;      // of the first members, whose build knows a feature level less for some time
 };

@@ -64,8 +64,8 @@ class HostDescriber {
   Described operator()(const replica::ProposalRefused& m) const {
     return {"ProposalRefused", Text("#", m.proposal.value), "it entered no log"};
   }
-  Described operator()(const replica::Lull&) const { return {"Lull", "heartbeat", ""}; }
-  Described operator()(const replica::Rouse&) const { return {"Rouse", "heartbeat", ""}; }
+  Described operator()(const replica::Lull&) const { return {"Lull", "", ""}; }
+  Described operator()(const replica::Rouse&) const { return {"Rouse", "", ""}; }
   Described operator()(const replica::SnapshotFrame& m) const {
     const std::optional<replica::SnapshotMessage> message = replica::DecodeSnapshotMessage(m.payload);
     return message ? std::visit(SnapshotDescriber(), *message) : Unknown(m.payload);

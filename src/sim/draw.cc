@@ -76,12 +76,17 @@ void Set(T& field, const std::optional<std::uint64_t>& value, std::uint64_t scal
   if (value) field = *value * scale;
 }
 
+bool NeedsOrder(const RunOptions& options) {
+  return TraitsOf(options.protocol).needs_fifo_links || options.scenario.spaces.high != 0;
+}
+
 // What the scenario fixes. It draws from a stream of its own: what it leaves open is as without it.
 void Override(const RunOptions& options, ClusterOptions& cluster) {
   const Scenario& scenario = options.scenario;
   SeededRandom random = SeededRandom::ForPurpose(options.seed, "scenario");
   if (!scenario.members.empty()) cluster.members = random.Pick(scenario.members);
-  cluster.by_table = scenario.by_table;
+  cluster.spaces = scenario.spaces.high != 0;
+  cluster.by_table = scenario.by_table || cluster.spaces;
   if (scenario.small_steps) DrawSmallSteps(random, cluster.storage);
   if (scenario.quota_kib) {
     cluster.storage.quota_bytes =
@@ -94,7 +99,7 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
   Set(cluster.core.alpha, scenario.alpha);
   Set(cluster.skew_permille_max, scenario.skew_permille);
   NetworkOptions& network = cluster.network;
-  const bool fifo = TraitsOf(options.protocol).needs_fifo_links;
+  const bool fifo = NeedsOrder(options);
   const bool asked = scenario.lost_permille || scenario.doubled_permille || scenario.stray_permille;
   if (asked) {
     network.unordered = !fifo;
@@ -121,7 +126,7 @@ ClusterOptions DrawCluster(const RunOptions& options, SeededRandom& random) {
   cluster.members = random.Chance(500) ? 3 : 5;
   cluster.core = DrawCore(random);
   const bool unordered = random.Chance(400);
-  const bool fifo = TraitsOf(options.protocol).needs_fifo_links;
+  const bool fifo = NeedsOrder(options);
   cluster.network.unordered = unordered && !fifo;
   // Up to a quarter of an election timeout: elections are contested, and yet end.
   const std::uint64_t delay_max = cluster.core.election_ticks * kTickNs / 4;

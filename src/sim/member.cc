@@ -8,6 +8,9 @@
 
 #include "base/check.h"
 #include "replica/snapshot_directory.h"
+#include "sim/fleet/fleet_life.h"
+#include "sim/fleet/space_monitors.h"
+#include "sim/observed_machine.h"
 #include "sim/trace/recorder.h"
 #include "wal/log.h"
 
@@ -20,87 +23,6 @@ constexpr std::uint64_t kLeapBelow = 4;          // few, so that a start gets th
 
 constexpr char kLogDirectory[] = "wal";
 constexpr char kSegmentSuffix[] = ".segment";
-
-class ObservedSink final : public replica::SnapshotSink {
- public:
-  ObservedSink(std::unique_ptr<replica::SnapshotSink> sink, std::function<void()> loaded)
-      : sink_(std::move(sink)), loaded_(std::move(loaded)) {}
-  void Add(std::vector<replica::SnapshotRow> rows, std::function<void(Status)> done) override {
-    sink_->Add(std::move(rows), std::move(done));
-  }
-  void Finish(std::uint64_t state_hash, std::function<void(Status)> done) override {
-    sink_->Finish(state_hash, [loaded = loaded_, done = std::move(done)](const Status& status) {
-      if (status.ok()) loaded();
-      done(status);
-    });
-  }
-
- private:
-  std::unique_ptr<replica::SnapshotSink> sink_;
-  std::function<void()> loaded_;
-};
-
-// Shows the monitor every entry that the group executes, before and after, and every snapshot that it loaded.
-class ObservedMachine final : public replica::StateMachine {
- public:
-  ObservedMachine(ReplicaId member, coord::Machine& machine, Monitor& monitor, const Scheduler& scheduler,
-                  const store::MemoryStorage& keyspace)
-      : member_(member), machine_(machine), monitor_(monitor), scheduler_(scheduler), keyspace_(keyspace) {}
-
-  bool Prepare(const consensus::Entry& entry, std::function<void()> ready) override {
-    const bool prepared = machine_.Prepare(entry, std::move(ready));
-    if (prepared) prepared_ = entry.index;
-    return prepared;
-  }
-  std::unique_ptr<replica::Outcome> Apply(const consensus::Entry& entry) override {
-    monitor_.OnDecided(member_, entry);
-    if (Recorder* recorder = scheduler_.recorder()) recorder->OnExecuted(scheduler_.now(), member_, entry);
-    if (prepared_ != entry.index) {
-      monitor_.Report("invariant", "member " + std::to_string(member_.value) + " executes entry " +
-                                       std::to_string(entry.index.value) + " before what it reads is in memory");
-    }
-    const std::uint64_t read_before = machine_.stats().keyspace.blocking_reads;
-    std::unique_ptr<replica::Outcome> outcome = machine_.Apply(entry);
-    if (machine_.stats().keyspace.blocking_reads != read_before) {
-      monitor_.Report("invariant", "member " + std::to_string(member_.value) +
-                                       " reads from the disk while it executes entry " +
-                                       std::to_string(entry.index.value));
-    }
-    monitor_.OnExecuted(member_, entry, machine_, outcome.get(), scheduler_.now());
-    return outcome;
-  }
-  LogIndex applied() const override { return machine_.applied(); }
-  LogIndex flushed() const override { return machine_.flushed(); }
-  std::shared_ptr<replica::SnapshotSource> OpenSnapshot() override { return machine_.OpenSnapshot(); }
-  std::unique_ptr<replica::SnapshotSink> BeginInstall(LogIndex last) override {
-    return std::make_unique<ObservedSink>(machine_.BeginInstall(last), [this] {
-      monitor_.CountSnapshotLoaded();
-      if (Recorder* recorder = scheduler_.recorder()) {
-        recorder->OnSnapshotLoaded(scheduler_.now(), member_, machine_.applied());
-      }
-      monitor_.OnState(member_, machine_, *keyspace_.image());
-    });
-  }
-  Status halted() const override { return machine_.halted(); }
-  Status CheckForwarded(const Bytes& command) const override { return machine_.CheckForwarded(command); }
-  void Stamp(std::string& command, std::uint64_t monotonic_ns, std::int64_t wall_ns) override {
-    machine_.Stamp(command, monotonic_ns, wall_ns);
-    monitor_.OnStamp(command, scheduler_.now());
-  }
-  void OnLeadership(const consensus::Leadership& leadership, std::uint64_t monotonic_ns) override {
-    monitor_.OnLeadership(member_, leadership);
-    machine_.OnLeadership(leadership, monotonic_ns);
-  }
-  std::uint64_t StateHash() const override { return machine_.StateHash(); }
-
- private:
-  ReplicaId member_;
-  coord::Machine& machine_;
-  Monitor& monitor_;
-  const Scheduler& scheduler_;
-  const store::MemoryStorage& keyspace_;
-  LogIndex prepared_;
-};
 
 }  // namespace
 
@@ -135,7 +57,8 @@ struct Member::Life {
   std::unique_ptr<env::Transport> transport;
   std::unique_ptr<store::MemoryEngine> engine;
   std::unique_ptr<host::GroupHost> host;
-  std::unique_ptr<PeerBook> book;  // null unless the table rules
+  std::unique_ptr<PeerBook> book;     // null unless the table rules
+  std::unique_ptr<FleetLife> spaces;  // null: there are none
   std::vector<std::shared_ptr<void>> ports;
 };
 
@@ -171,8 +94,14 @@ coord::Machine& Member::machine() {
   CHECK(running());
   return life_->host->machine();
 }
-coord::Backend& Member::backend() {
+FleetLife& Member::spaces() {
+  CHECK(running() && life_->spaces != nullptr);
+  return *life_->spaces;
+}
+
+coord::Backend& Member::backend(GroupId space) {
   CHECK(running());
+  if (space != coord::kFleetGroup) return spaces().backend(space);
   return life_->host->backend();
 }
 coord::RequestContext Member::Within(std::uint64_t timeout_ns) const {
@@ -258,6 +187,8 @@ bool Member::DamageLog() {
 void Member::DamageKeyspace() {
   CHECK(!running());
   keyspace_.Replace({});
+  // Of a space with fewer copies this one may be all that is left: that takes a backup.
+  std::erase_if(spaces_rows_, [this](const auto& rows) { return monitor_.spaces().all().at(rows.first).fewest >= 3; });
   promised_ = LogIndex();
   damage_.keyspace = true;
 }
@@ -293,7 +224,8 @@ bool Member::HasSnapshots() const {
 }
 
 bool Member::damaged() {
-  if (running() && !life_->host->group().status().installing) damage_.keyspace = damage_.snapshots = false;
+  const bool whole = running() && !group().status().installing && !(options_.spaces && spaces().installing());
+  if (whole) damage_.keyspace = damage_.snapshots = false;
   return damage_.log || damage_.keyspace || damage_.snapshots || damage_.set_back;
 }
 
@@ -342,7 +274,7 @@ StartOutcome Member::Start() {
   // It keeps no promise from before, and no client's watch goes on: all that counts is that nobody hears it.
   if (!damage_.set_back) monitor_.OnRecovered(id(), group().core());
   CheckNothingReleasedTooEarly();
-  life_->transport->Start(&group());
+  options_.spaces ? spaces().fleet().site().router.Start(group()) : life_->transport->Start(&group());
   if (damage_.set_back) return outcome;
   probe_.Attach(machine());
   return outcome;
@@ -380,7 +312,7 @@ StartOutcome Member::OpenLog() {
   Result<std::unique_ptr<wal::Log>> log = wal::Log::Open(*disk_, life_->executor, std::move(log_options));
   if (!log.ok()) return Refused(log.status());
   // What a member has forgotten was on its disk when it was decided.
-  life_->log = damage_.set_back ? *std::move(log) : ObserveLog(id(), *std::move(log), monitor_.stored());
+  life_->log = damage_.set_back ? *std::move(log) : ObserveLog(id(), *std::move(log), monitor_);
   if (options_.lives == nullptr) return StartOutcome::kRunning;
   Result<env::PastStarts> starts = env::NoteStart(*disk_, {life_->log->incarnation(), life_->log->found()});
   if (!starts.ok()) return Refused(starts.status());
@@ -454,15 +386,20 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
   options.feature_level_max = level_;
   options.sender = options_.storage.sender;
   options.receiver = options_.storage.receiver;
-  Result<std::unique_ptr<host::GroupHost>> host = host::GroupHost::Start(
-      std::move(options), {*life_->log, *life_->transport, *disk_, life_->executor, life_->clock}, Surroundings(),
-      std::move(machine));
+  const host::NodeServices node{*life_->log, *life_->transport, *disk_, life_->executor, life_->clock};
+  Result<std::unique_ptr<host::GroupHost>> host =
+      host::GroupHost::Start(options, node, Surroundings(), std::move(machine));
   if (!host.ok()) return Refused(host.status());
   life_->host = *std::move(host);
   if (options_.by_table) {
     life_->book = std::make_unique<PeerBook>(id(), &told_, *life_->host, life_->executor, network_);
   }
-  return StartOutcome::kRunning;
+  if (!options_.spaces) return StartOutcome::kRunning;
+  life_->spaces =
+      std::make_unique<FleetLife>(FleetLife::Parts{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_},
+                                  options, options_.storage, Hooks());
+  const Status opened = life_->spaces->Open(!damage_.keyspace && !damage_.snapshots && !damage_.log);
+  return opened.ok() ? StartOutcome::kRunning : Refused(opened);
 }
 
 host::Surroundings Member::Surroundings() {
@@ -471,10 +408,11 @@ host::Surroundings Member::Surroundings() {
   around.knows_level = options_.knows_level;
   around.on_applied = around.on_present = [this] {
     if (life_->book != nullptr) life_->book->OnApplied();
+    if (options_.spaces) spaces().fleet().OnApplied();
   };
   around.chores = [this] { DoChores(); };
   around.observe = [this](coord::Machine& machine) {
-    return std::make_unique<ObservedMachine>(id(), machine, monitor_, scheduler_, keyspace_);
+    return ObserveMachine(id(), machine, monitor_, scheduler_, keyspace_);
   };
   return around;
 }
@@ -529,6 +467,10 @@ void Member::CheckNothingDropped() {
 
 void Member::DoChores() {
   if (life_->book != nullptr) life_->book->Tick();
+  if (options_.spaces) {
+    spaces().fleet().Tick();
+    spaces().CheckInvariants();
+  }
   if (damage_.set_back) return;
   CheckNothingDropped();
   probe_.Turn();

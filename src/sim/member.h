@@ -28,9 +28,11 @@
 #include "sim/random.h"
 #include "sim/scheduler.h"
 #include "sim/watch_probe.h"
-#include "store/engine_memory/memory_engine.h"
+#include "store/engine_memory/memory_store.h"
 
 namespace quorate::sim {
+
+class FleetLife;
 
 // How much is kept, and how fast things reach the disk.
 struct StorageOptions {
@@ -55,7 +57,8 @@ struct MemberOptions {
   ClockSkew skew;
   std::uint64_t seed = 0;
   StorageOptions storage;
-  bool by_table = false;   // it follows the member table
+  bool by_table = false;  // it follows the member table
+  bool spaces = false;
   Lives* lives = nullptr;  // null: nobody remembers
   // What a member's build understands, and what this one's first build does; a later life may have a newer one.
   std::function<std::uint32_t(ReplicaId)> knows_level;
@@ -134,7 +137,8 @@ class Member {
   // REQUIRES running().
   replica::Group& group();
   coord::Machine& machine();
-  coord::Backend& backend();                                     // what its clients ask
+  FleetLife& spaces();                                           // REQUIRES MemberOptions::spaces
+  coord::Backend& backend(GroupId space = GroupId(1));           // what its clients ask
   coord::RequestContext Within(std::uint64_t timeout_ns) const;  // of a request, by its clock
   const env::Clock& clock() const;
   env::Executor& executor();
@@ -191,6 +195,7 @@ class Member {
   std::unique_ptr<DiskExecutor> disk_executor_;
   std::unique_ptr<env::MemoryDisk> disk_;
   store::MemoryStorage keyspace_;
+  store::MemoryStorages spaces_rows_;
   std::unique_ptr<Life> life_;
 };
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "coord/space/rows.h"
 #include "sim/zookeeper/znode_model.h"
 
 namespace quorate::sim {
@@ -121,6 +122,11 @@ coord::CommandOutcome Model::Run(const Body& body) {
   return response.ok() ? Good(*response) : Refused(response.status().code());
 }
 
+coord::CommandOutcome Model::Run(const coord::FollowFleet& follow) {
+  closed_ = closed_ || coord::CharterIn(follow.row).value().closed;
+  return {};
+}
+
 coord::CommandOutcome Model::Execute(const coord::Command& command) {
   // What a former leader stamped says nothing behind a later one.
   if (command.envelope.leader >= newest_leader_) {
@@ -131,6 +137,8 @@ coord::CommandOutcome Model::Execute(const coord::Command& command) {
   shown_.clear();
   coord::CommandOutcome outcome;
   outcome.status = TakeTurn(command.envelope);
+  if (closed_ && coord::RulesOf(command.body).caller != coord::Caller::kServer)
+    outcome = Refused(StatusCode::kFailedPrecondition);
   if (outcome.status.ok()) {
     outcome = !short_of_room_.empty() && Grows(command.body)
                   ? Refused(StatusCode::kResourceExhausted)

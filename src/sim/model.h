@@ -106,6 +106,8 @@ class Model {
     return {};  // sim/fleet judges these by what follows from them
   }
 
+  coord::CommandOutcome Run(const coord::FollowFleet& follow);
+
   // By the locks, for the command that runs.
   bool MayWrite(const std::string& key, const std::string& end = {}) const {
     return locks_.MayWrite(envelope_, shown_, key, end);
@@ -145,6 +147,7 @@ class Model {
   std::map<Revision, std::vector<store::Event>> events_;          // those of revision_ + 1 are of the open command
   std::map<std::int64_t, Lease> leases_;
   LockModel locks_{*this};
+  bool closed_ = false;  // a space that was deleted
   std::unique_ptr<zookeeper::ZnodeModel> znodes_;
   coord::Envelope envelope_;         // of the command that runs
   std::vector<coord::Fence> shown_;  // by its compares, or the session that it ends

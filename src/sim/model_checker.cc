@@ -39,13 +39,15 @@ Verdict ModelChecker::OnExecuted(ReplicaId member, const consensus::Entry& entry
     coord::CommandOutcome right;
     right.revision = model_.revision();
     Verdict leases;
-    bool of_members = false;  // the model has no member table: there the first to execute it says what is right
+    bool of_members =
+        false;  // the model has no tables of members and spaces: there the first to execute it says what is right
     if (entry.kind == consensus::EntryKind::kCommand) {
       const Result<coord::Command> command = coord::DecodeCommand(entry.payload);
       CHECK(command.ok()) << command.status().message();
       const std::map<std::int64_t, Model::Lease> before = model_.leases();
       right = model_.Execute(*command);
-      of_members = coord::NeedsMembers(command->body) || std::holds_alternative<coord::PublishMember>(command->body);
+      of_members = coord::NeedsMembers(command->body) || std::holds_alternative<coord::PublishMember>(command->body) ||
+                   coord::RulesOf(command->body).level == coord::kSpacesLevel;
       const auto stamped = stamped_at_.find(entry.payload.ToString());
       if (right.status.ok()) {
         leases = CheckLeases(*command, before, stamped == stamped_at_.end() ? now_ns : stamped->second);

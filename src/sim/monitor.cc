@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "sim/fleet/space_monitors.h"
 #include "store/state_hash.h"
 #include "store/write_buffer.h"
 
@@ -28,11 +29,28 @@ std::string On(ReplicaId member, LogIndex applied) {
 
 }  // namespace
 
+Monitor::Monitor(TraceHash& trace, consensus::Protocol protocol, consensus::Membership initial, std::uint64_t quorum)
+    : trace_(trace),
+      protocol_(protocol),
+      log_agreement_(RulesOf(protocol).entries_keep_ballot),
+      stored_(RulesOf(protocol).voter_change, quorum),
+      membership_(RulesOf(protocol).voter_change, std::move(initial)),
+      spaces_(std::make_unique<SpaceMonitors>(trace, *this)) {}
+
+Monitor::~Monitor() = default;
+
+void Monitor::ReportTo(Monitor& first_group, GroupId group, std::string name) {
+  first_group_ = &first_group;
+  group_ = group;
+  space_ = std::move(name);
+}
+
 void Monitor::Report(Verdict verdict) {
-  if (verdict) violations_.push_back(*std::move(verdict));
+  if (verdict) Report(std::move(verdict->checker), std::move(verdict->message));
 }
 
 void Monitor::Report(std::string checker, std::string message) {
+  if (of_a_space()) return first_group_->Report(std::move(checker), "space " + space_ + ": " + message);
   violations_.push_back({std::move(checker), std::move(message)});
 }
 
@@ -53,6 +71,9 @@ void Monitor::OnExecuted(ReplicaId member, const consensus::Entry& entry, const 
   const auto* given = dynamic_cast<const coord::CommandOutcome*>(outcome);
   CHECK(given != nullptr) << "an executed entry without an outcome";
   Report(model_.OnExecuted(member, entry, *given, now_ns));
+  if (entry.index <= executed_) return;
+  executed_ = entry.index;
+  spaces().OnFirstExecuted(group_, machine);
 }
 
 void Monitor::OnRecovered(ReplicaId member, const consensus::Core& core) {
@@ -67,6 +88,7 @@ void Monitor::OnRecovered(ReplicaId member, const consensus::Core& core) {
 }
 
 void Monitor::OnSent(ReplicaId from, ReplicaId to, const Bytes& frame) {
+  if (spaces().OnSent(from, to, frame)) return;
   switch (protocol_) {
     case consensus::Protocol::kRaft:
       return Report(raft_promises_.OnSent(from, to, frame));

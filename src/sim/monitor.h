@@ -25,15 +25,18 @@
 
 namespace quorate::sim {
 
+class SpaceMonitors;
+
 class Monitor {
  public:
   // `quorum`: of Flexible Paxos' second phase; 0: a majority.
-  Monitor(TraceHash& trace, consensus::Protocol protocol, consensus::Membership initial, std::uint64_t quorum)
-      : trace_(trace),
-        protocol_(protocol),
-        log_agreement_(RulesOf(protocol).entries_keep_ballot),
-        stored_(RulesOf(protocol).voter_change, quorum),
-        membership_(RulesOf(protocol).voter_change, std::move(initial)) {}
+  Monitor(TraceHash& trace, consensus::Protocol protocol, consensus::Membership initial, std::uint64_t quorum);
+  ~Monitor();
+
+  // Group 1's has one for each space, which reports to it.
+  SpaceMonitors& spaces() { return *(first_group_ == nullptr ? this : first_group_)->spaces_; }
+  void ReportTo(Monitor& first_group, GroupId group, std::string name);
+  bool of_a_space() const { return first_group_ != nullptr; }
 
   void Report(Verdict verdict);
   void Report(std::string checker, std::string message);
@@ -97,6 +100,11 @@ class Monitor {
   MembershipChecker membership_;
   consensus::Ballot elected_;  // the newest ballot whose leader was looked at
   std::uint64_t snapshots_loaded_ = 0;
+  LogIndex executed_;  // by anybody
+  GroupId group_{1};
+  std::string space_;
+  Monitor* first_group_ = nullptr;
+  std::unique_ptr<SpaceMonitors> spaces_;
 };
 
 }  // namespace quorate::sim

@@ -17,6 +17,7 @@
 #include "sim/cluster.h"
 #include "sim/collections.h"
 #include "sim/draw.h"
+#include "sim/fleet/tenants.h"
 #include "sim/lock_clients.h"
 #include "sim/nemesis.h"
 #include "sim/session_clients.h"
@@ -54,6 +55,7 @@ class Simulation {
         sessions_(options.seed, options.scenario, cluster_),
         locks_(options.seed, options.scenario, cluster_),
         zookeeper_(options.seed, options.scenario, cluster_),
+        tenants_(options.seed, options.scenario, cluster_),
         churn_(options.seed, cluster_),
         nemesis_(DrawNemesis(options, random_), cluster_, churn_) {}
 
@@ -66,9 +68,11 @@ class Simulation {
     locks_.Start();
     zookeeper_.Start();
     collections_.Start();
+    tenants_.Start();
     churn_.Start();
     nemesis_.Start();
-    const bool calm = cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && Settle() && Rest();
+    const bool calm =
+        cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && tenants_.Settle() && Settle() && Rest();
     if (calm) Judge();
     if (recorder_ != nullptr) EndTrace(cluster_.monitor().violations());
     return MakeReport();
@@ -110,6 +114,7 @@ class Simulation {
     locks_.Stop();
     zookeeper_.Stop();
     collections_.Stop();
+    tenants_.Stop();
     // A newcomer may stay behind as long as clients write as fast as it reads.
     for (std::uint64_t turn = 0; turn < kRecoveryTurnsMax && churn_.busy(); ++turn) {
       if (!cluster_.RunUntil(cluster_.scheduler().now() + kRecoveryNs)) return false;
@@ -248,6 +253,7 @@ class Simulation {
   }
 
   void Judge() {
+    tenants_.Judge();
     Monitor& monitor = cluster_.monitor();
     History history = workload_.history();
     if (options_.canary) Falsify(history);
@@ -260,9 +266,7 @@ class Simulation {
       }
       member->probe().CheckUpToDate();
       monitor.CompareState(member->id(), machine);
-      monitor.Report(
-          CheckDurability(history, member->id(), machine.compact_revision(),
-                          [&](const std::string& key, Revision at) { return ReadAtRevision(machine, key, at); }));
+      monitor.Report(CheckDurability(history, member->id(), machine));
     }
     collections_.Judge();
     zookeeper_.Judge();
@@ -270,15 +274,6 @@ class Simulation {
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
     CheckEffort();
-  }
-
-  static std::optional<SeenValue> ReadAtRevision(const coord::Machine& machine, const std::string& key, Revision at) {
-    coord::RangeRequest range;
-    range.key = key;
-    range.revision = at;
-    const Result<coord::RangeResponse> found = machine.Range(range);
-    if (!found.ok() || found->kvs.empty()) return std::nullopt;
-    return SeenValue{found->kvs[0].value.ToString(), found->kvs[0].mod_revision};
   }
 
   // One read in the middle answers with what an earlier one saw.
@@ -353,6 +348,7 @@ class Simulation {
   SessionClients sessions_;
   LockClients locks_;
   zookeeper::Clients zookeeper_;
+  Tenants tenants_;
   Churn churn_;
   Nemesis nemesis_;
   std::pair<std::uint64_t, std::uint64_t> good_asked_;      // operations of the clients, until they stopped

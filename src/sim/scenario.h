@@ -31,6 +31,7 @@ struct Scenario {
   std::optional<Span> chaos_ms;        // how long faults strike
   std::vector<std::uint64_t> members;  // how many there may be at the beginning; empty = drawn
   bool by_table = false;               // the members follow the member table, as those of a server do
+  Span spaces;                         // beside the default one, with an operator and clients (sim/fleet)
   bool small_steps = false;            // every size at which the code goes another way is drawn small
   std::optional<Span> quota_kib;       // of the keyspace; an operator makes room when it was met
   std::uint64_t older_permille = 0;    // of the first members, whose build knows a feature level less at first

@@ -5,13 +5,18 @@
 #include <utility>
 #include <variant>
 
+#include "fleet/copy_spec.h"
+#include "sim/fleet/space_monitors.h"
+
 namespace quorate::sim {
 namespace {
 
 class ObservedLog final : public wal::Log {
  public:
-  ObservedLog(ReplicaId member, std::unique_ptr<wal::Log> log, StoredEntries& stored)
-      : member_(member), log_(std::move(log)), stored_(stored) {}
+  ObservedLog(ReplicaId member, std::unique_ptr<wal::Log> log, Monitor& monitor)
+      : ids_{{coord::kFleetGroup, member}}, log_(std::move(log)), monitors_(monitor.spaces()) {
+    for (const auto& [group, spec] : log_->groups()) ids_[group] = fleet::DecodeCopySpec(spec).value().self;
+  }
 
   Incarnation incarnation() const override { return log_->incarnation(); }
   bool fresh() const override { return log_->fresh(); }
@@ -19,20 +24,26 @@ class ObservedLog final : public wal::Log {
   std::uint64_t position() const override { return log_->position(); }
   consensus::Recovered TakeRecovered(GroupId group) override {
     consensus::Recovered recovered = log_->TakeRecovered(group);
-    stored_.OnRecovered(member_, recovered);
+    monitors_.Of(group).stored().OnRecovered(ids_.at(group), recovered);
     return recovered;
   }
   void Begin(GroupId group, Bytes spec, std::function<void()> done) override {
+    monitors_.OnBegins(group, ids_[group] = fleet::DecodeCopySpec(spec).value().self);
     log_->Begin(group, std::move(spec), std::move(done));
   }
-  void End(GroupId group, std::function<void()> done) override { log_->End(group, std::move(done)); }
+  void End(GroupId group, std::function<void()> done) override {
+    log_->End(group, [this, group, done = std::move(done)] {
+      monitors_.OnEnded(group, ids_.at(group));
+      done();
+    });
+  }
   std::map<GroupId, Bytes> groups() const override { return log_->groups(); }
   std::vector<GroupId> Laggards() const override { return log_->Laggards(); }
   std::uint64_t queued_bytes() const override { return log_->queued_bytes(); }
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override {
     std::vector<consensus::LogOp> ops = batch.ops;
-    log_->Submit(group, std::move(batch), [this, ops = std::move(ops), done = std::move(done)] {
-      stored_.OnDurable(member_, ops);
+    log_->Submit(group, std::move(batch), [this, group, ops = std::move(ops), done = std::move(done)] {
+      monitors_.Of(group).stored().OnDurable(ids_.at(group), ops);
       done();
     });
   }
@@ -50,15 +61,15 @@ class ObservedLog final : public wal::Log {
   wal::LogStats stats() const override { return log_->stats(); }
 
  private:
-  const ReplicaId member_;
+  std::map<GroupId, ReplicaId> ids_;  // who it is in each
   const std::unique_ptr<wal::Log> log_;
-  StoredEntries& stored_;
+  SpaceMonitors& monitors_;
 };
 
 }  // namespace
 
-std::unique_ptr<wal::Log> ObserveLog(ReplicaId member, std::unique_ptr<wal::Log> log, StoredEntries& stored) {
-  return std::make_unique<ObservedLog>(member, std::move(log), stored);
+std::unique_ptr<wal::Log> ObserveLog(ReplicaId member, std::unique_ptr<wal::Log> log, Monitor& monitor) {
+  return std::make_unique<ObservedLog>(member, std::move(log), monitor);
 }
 
 void StoredEntries::OnRecovered(ReplicaId member, const consensus::Recovered& found) {

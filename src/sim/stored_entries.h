@@ -43,7 +43,8 @@ class StoredEntries {
   std::map<ReplicaId, Stored> stored_;
 };
 
-// A member's log, which tells `stored` of what it holds.
-std::unique_ptr<wal::Log> ObserveLog(ReplicaId member, std::unique_ptr<wal::Log> log, StoredEntries& stored);
+class Monitor;
+// A member's log, which tells each group's monitor of what it holds.
+std::unique_ptr<wal::Log> ObserveLog(ReplicaId member, std::unique_ptr<wal::Log> log, Monitor& monitor);
 
 }  // namespace quorate::sim

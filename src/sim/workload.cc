@@ -18,6 +18,10 @@ std::optional<SeenValue> SeenIn(const std::vector<store::KeyValue>& kvs) {
   return SeenValue{kvs[0].value.ToString(), kvs[0].mod_revision};
 }
 
+bool IsOfADeletedSpace(const Status& status) {
+  return coord::ReasonOf(status) == coord::Reason::kSpaceDeleted;
+}
+
 coord::RangeRequest RangeOf(const std::string& key) {
   coord::RangeRequest range;
   range.key = key;
@@ -184,20 +188,21 @@ void Workload::Send(std::size_t position, const Compare& compare, std::uint64_t 
 }
 
 void Workload::SendGet(Member& member, std::size_t position, std::uint64_t timeout_ns) {
-  member.backend().ReadBarrier(member.Within(timeout_ns), [this, position, &member](const Status& passed) {
-    if (!passed.ok()) return Answer(position, OperationFate::kFailed);
-    member.machine().ReadRange(
-        coord::Identity(), RangeOf(history_[position].key),
-        [this, position, &member](const Result<coord::RangeResponse>& found) { AnswerGet(member, position, found); });
-  });
+  member.backend(options_.space)
+      .ReadBarrier(member.Within(timeout_ns), [this, position, &member](const Status& passed) {
+        if (!passed.ok()) return Answer(position, OperationFate::kFailed);
+        member.backend(options_.space)
+            .Read({}, coord::RangeQuery{RangeOf(history_[position].key), {}},
+                  [this, position](const Result<coord::Answer>& found) { AnswerGet(position, found); });
+      });
 }
 
-void Workload::AnswerGet(Member& member, std::size_t position, const Result<coord::RangeResponse>& found) {
+void Workload::AnswerGet(std::size_t position, const Result<coord::Answer>& found) {
   if (found.ok()) {
-    history_[position].seen = SeenIn(found->kvs);
-    history_[position].revision = member.machine().revision();
+    history_[position].seen = SeenIn(std::get<coord::RangeAnswer>(found->body).range.kvs);
+    history_[position].revision = found->revision;
     Answer(position, OperationFate::kGood);
-  } else if (found.status().code() == StatusCode::kUnavailable) {  // the disk failed
+  } else if (found.status().code() == StatusCode::kUnavailable || IsOfADeletedSpace(found.status())) {
     Answer(position, OperationFate::kFailed);
   } else {
     cluster_.monitor().Report("answered", "a plain read was refused: " + found.status().message());
@@ -214,9 +219,9 @@ void Workload::SendWrite(Member& member, std::size_t position, const Compare& co
   } else {
     command.body = SwapRequest(operation, compare.by_revision, compare.revision);
   }
-  member.backend().Propose(
-      member.Within(timeout_ns), std::move(command),
-      [this, position](const Result<coord::CommandOutcome>& answer) { AnswerWrite(position, answer); });
+  member.backend(options_.space)
+      .Propose(member.Within(timeout_ns), std::move(command),
+               [this, position](const Result<coord::CommandOutcome>& answer) { AnswerWrite(position, answer); });
 }
 
 // What says that it did not happen must be right: the checkers know that nobody may have seen it.
@@ -224,7 +229,8 @@ void Workload::AnswerWrite(std::size_t position, const Result<coord::CommandOutc
   if (!answer.ok()) {
     return Answer(position, coord::MayHaveHappened(answer.status()) ? OperationFate::kUnknown : OperationFate::kFailed);
   }
-  if (coord::ReasonOf(answer->status) == coord::Reason::kNoSpace) return Answer(position, OperationFate::kFailed);
+  if (coord::ReasonOf(answer->status) == coord::Reason::kNoSpace || IsOfADeletedSpace(answer->status))
+    return Answer(position, OperationFate::kFailed);
   if (!answer->status.ok()) {
     cluster_.monitor().Report("answered", "a plain write was refused: " + answer->status.message());
     return;

@@ -26,6 +26,7 @@ namespace quorate::sim {
 
 struct WorkloadOptions {
   std::uint64_t seed = 0;
+  GroupId space{1};
   std::uint64_t clients = 6;
   std::uint64_t keys = 4;
   std::uint64_t think_max_ns = 150 * kMillisecond;
@@ -65,7 +66,7 @@ class Workload {
   void Begin(Operation operation, Compare compare, std::uint64_t timeout_ns, Done done);
   void Send(std::size_t position, const Compare& compare, std::uint64_t timeout_ns);
   void SendGet(Member& member, std::size_t position, std::uint64_t timeout_ns);
-  void AnswerGet(Member& member, std::size_t position, const Result<coord::RangeResponse>& found);
+  void AnswerGet(std::size_t position, const Result<coord::Answer>& found);
   void SendWrite(Member& member, std::size_t position, const Compare& compare, std::uint64_t timeout_ns);
   void Answer(std::size_t position, OperationFate fate);
   void AnswerWrite(std::size_t position, const Result<coord::CommandOutcome>& answer);

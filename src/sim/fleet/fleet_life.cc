@@ -1,0 +1,81 @@
+#include "sim/fleet/fleet_life.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "replica/snapshot_directory.h"
+#include "sim/fleet/space_monitors.h"
+#include "sim/observed_machine.h"
+
+namespace quorate::sim {
+
+FleetLife::FleetLife(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
+                     store::MemoryEngineHooks hooks)
+    : parts_(parts),
+      store_(parts.storages, parts.node.executor, std::move(hooks)),
+      fleet_(Options(like, storage), parts.node, store_, parts.random, parts.first_group) {
+  fleet_.copies().Observe(this);
+}
+
+fleet::FleetOptions FleetLife::Options(const host::HostOptions& like, const StorageOptions& storage) {
+  constexpr std::uint64_t kBatchesOfBacklog = 4;
+  fleet::FleetOptions options = fleet::OptionsForSpaces(like);
+  options.host.group.core.alpha = 16;  // each change of Paxos's members fills so many slots
+  options.machine.buffer.batch_bytes = storage.machine.buffer.batch_bytes;
+  options.machine.buffer.batch_records = storage.machine.buffer.batch_records;
+  options.backlog_bytes = kBatchesOfBacklog * storage.machine.buffer.batch_bytes;
+  options.cache_bytes = storage.machine.memory_bytes;
+  options.observe = [this](const fleet::CopySpec& spec, coord::Machine& machine) {
+    Monitor& monitor = parts_.monitor.spaces().Of(spec.group);
+    const store::MemoryStorage& rows = parts_.storages[spec.group];
+    if (open_ && machine.applied()) monitor.Report("placement", "a new copy finds the rows of a former one");
+    monitor.OnState(spec.self, machine, *rows.image());
+    return ObserveMachine(spec.self, machine, monitor, parts_.scheduler, rows);
+  };
+  return options;
+}
+
+Status FleetLife::Open(bool whole) {
+  RETURN_IF_ERROR(fleet_.copies().Open());
+  open_ = true;
+  for (const auto& [group, copy] : fleet_.copies().all()) {
+    if (whole) CheckNothingReleasedTooEarly(*copy);
+  }
+  return fleet_.copies().broken().empty() ? Status() : fleet_.copies().broken().begin()->second.why;
+}
+
+void FleetLife::CheckNothingReleasedTooEarly(const fleet::Copy& copy) const {
+  const GroupId group = copy.spec().group;
+  if (copy.host().group().status().log_first.Prev() <= copy.host().machine().applied()) return;
+  if (!replica::ListSnapshots(parts_.node.disk, group).empty() ||
+      !parts_.node.disk.List(replica::kSnapshotDirectory).ok())
+    return;
+  parts_.monitor.spaces().Of(group).Report("recovery", "a copy has released more of its log than its rows hold");
+}
+
+void FleetLife::OnCopyBegun(fleet::Copy& copy) {
+  parts_.monitor.spaces().Of(copy.spec().group).OnRecovered(copy.spec().self, copy.host().group().core());
+}
+
+coord::Backend& FleetLife::backend(GroupId space) {
+  std::shared_ptr<coord::Backend>& backend = asked_[space];
+  if (backend == nullptr) backend = backends_.Find(space);
+  return *backend;
+}
+
+bool FleetLife::installing() {
+  return std::ranges::any_of(fleet_.copies().all(),
+                             [](const auto& one) { return one.second->host().group().status().installing; });
+}
+
+void FleetLife::CheckInvariants() {
+  for (const auto& [group, copy] : fleet_.copies().all()) {
+    const replica::Group& replica = copy->host().group();
+    if (replica.status().asleep) continue;
+    replica.core().CheckInvariants();
+    if (replica.messages_dropped() == 0) continue;
+    parts_.monitor.spaces().Of(group).Report("invariant", "a copy was sent what no member sends");
+  }
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,48 @@
+// FleetLife: the spaces of one life of a member: all of fleet/ that the server runs, under the eyes of the monitors.
+//
+// Owned by Member. Thread rule: one thread.
+#pragma once
+
+#include "fleet/fleet.h"
+#include "fleet/remote/backends.h"
+#include "sim/member.h"
+#include "store/engine_memory/memory_store.h"
+
+namespace quorate::sim {
+
+class FleetLife final : private fleet::CopiesObserver {
+ public:
+  struct Parts {
+    host::NodeServices node;
+    host::GroupHost& first_group;
+    store::MemoryStorages& storages;
+    env::Random& random;
+    Monitor& monitor;
+    const Scheduler& scheduler;
+  };
+  // `like`: what group 1 was started with.
+  FleetLife(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
+            store::MemoryEngineHooks hooks);
+
+  // `whole`: nothing on the member's disks was damaged.
+  Status Open(bool whole);
+  fleet::Fleet& fleet() { return fleet_; }
+  fleet::Backends& spaces() { return backends_; }
+  coord::Backend& backend(GroupId space);
+  bool installing();  // any copy
+  void CheckInvariants();
+
+ private:
+  fleet::FleetOptions Options(const host::HostOptions& like, const StorageOptions& storage);
+  void OnCopyBegun(fleet::Copy& copy) override;
+  void CheckNothingReleasedTooEarly(const fleet::Copy& copy) const;
+
+  const Parts parts_;
+  store::MemoryStore store_;
+  fleet::Fleet fleet_;
+  fleet::Backends backends_{fleet_};
+  std::map<GroupId, std::shared_ptr<coord::Backend>> asked_;
+  bool open_ = false;
+};
+
+}  // namespace quorate::sim

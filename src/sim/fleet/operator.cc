@@ -1,0 +1,90 @@
+#include "sim/fleet/operator.h"
+
+#include <algorithm>
+
+#include "sim/fleet/fleet_life.h"
+
+namespace quorate::sim {
+namespace {
+
+void Whatever(const Status&) {}  // an operator may be refused, or not answered: the table says what holds
+
+std::string NodeName(ReplicaId node_or_copy) {
+  return Numbered("n", coord::SeatOf(node_or_copy).value);
+}
+
+}  // namespace
+
+void Operator::Turn() {
+  Member& member = *random_.Pick(cluster_.WithStanding(Standing::kMember));
+  if (member.running()) member.executor().Post([this, &member] { Act(member.spaces().fleet().admin()); });
+  cluster_.scheduler().After(random_.Chance(300) ? 0 : random_.Below(2 * kSecond), kSimulator, [this] { Turn(); });
+}
+
+// By what is decided, and by what any copy takes to be in force.
+bool Operator::IsLost(const SpaceMonitors::Watched& space) const {
+  const auto lost = [this](const std::vector<ReplicaId>& voters) {
+    const auto gone = std::ranges::count_if(voters, [this](ReplicaId copy) {
+      return cluster_.member(ReplicaId(coord::SeatOf(copy).value)).standing() >= Standing::kRemoved;
+    });
+    return gone != 0 && 2 * gone >= std::ssize(voters);
+  };
+  std::vector<consensus::Membership> views{space.monitor->members()};
+  for (Member* member : cluster_.WithStanding(Standing::kMember)) {
+    const fleet::Copy* copy = member->running() ? member->spaces().fleet().copies().Find(space.row.group) : nullptr;
+    if (copy != nullptr && copy->serves()) views.push_back(copy->host().group().membership());
+  }
+  return std::ranges::any_of(views, [&](const auto& view) { return lost(view.voters) || lost(view.outgoing); });
+}
+
+std::uint32_t Operator::DrawCopies() {
+  return random_.Pick(std::vector<std::uint32_t>{1, 2, 3, 3, 3, 3, 3, 4});
+}
+
+void Operator::Act(fleet::Admin& admin) {
+  std::map<std::string, const coord::Space*> listed;
+  for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
+    if (!space.listed) continue;
+    listed[space.row.name] = &space.row;
+    if (space.row.phase != coord::Space::Phase::kForced && IsLost(space)) admin.Delete(space.row.name, true, Whatever);
+  }
+  if (stopped_) return;
+  for (std::uint64_t number = 1; number <= options_.spaces; ++number) {
+    coord::Space asked;
+    asked.name = Numbered("s", number);
+    if (listed.contains(asked.name)) continue;
+    asked.protocol = consensus::kProtocols[random_.Below(std::size(consensus::kProtocols))];
+    asked.copies = DrawCopies();
+    admin.Create(std::move(asked), [](const Result<GroupId>&) {});
+  }
+  const auto chosen = listed.find(Numbered("s", random_.Between(1, options_.spaces)));
+  if (chosen != listed.end()) Change(admin, *chosen->second);
+}
+
+void Operator::Change(fleet::Admin& admin, const coord::Space& space) {
+  if (space.wanted.empty()) return;
+  const std::string holder = NodeName(random_.Pick(space.wanted));
+  const ReplicaId node = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
+  const std::uint64_t draw = random_.Below(100);
+  if (draw < 55) return admin.MoveCopy(space.name, holder, NodeName(node), Whatever);
+  if (draw < 70) return admin.MoveLeader(space.name, holder, Whatever);
+  if (draw < 80) {
+    const auto resize = [copies = DrawCopies()](coord::Space& row) {
+      row.copies = copies;
+      return Status();
+    };
+    return admin.Update(space.name, resize, Whatever);
+  }
+  if (draw < 85) return admin.Drain(node, true, Whatever);
+  if (draw < 95) {
+    const auto set = [after_ms = random_.Between(500, 5'000)](coord::FleetPolicy& policy, const fleet::Nodes&) {
+      policy.replace_after_ms = after_ms;
+      policy.draining.clear();
+      return Status();
+    };
+    return admin.SetPolicy(set, Whatever);
+  }
+  if (options_.deletes) admin.Delete(space.name, random_.Chance(250), Whatever);
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,41 @@
+// Operator: creates spaces of any protocol until there are enough, and at any node moves copies and leaders, changes
+// their number, empties nodes and deletes spaces. One that has lost its majority for good it deletes by force.
+//
+// Owned by Tenants. Thread rule: one thread.
+#pragma once
+
+#include "sim/cluster.h"
+#include "sim/fleet/space_monitors.h"
+
+namespace quorate::fleet {
+class Admin;
+}
+
+namespace quorate::sim {
+
+class Operator {
+ public:
+  struct Options {
+    std::uint64_t spaces = 0;  // named s1, s2, ...
+    bool deletes = true;
+  };
+  Operator(std::uint64_t seed, Options options, Cluster& cluster)
+      : options_(options), cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "operator")) {}
+
+  void Start() { Turn(); }
+  void Stop() { stopped_ = true; }  // but for what is lost
+  bool IsLost(const SpaceMonitors::Watched& space) const;
+
+ private:
+  void Turn();
+  void Act(fleet::Admin& admin);
+  void Change(fleet::Admin& admin, const coord::Space& space);
+  std::uint32_t DrawCopies();
+
+  const Options options_;
+  Cluster& cluster_;
+  SeededRandom random_;
+  bool stopped_ = false;
+};
+
+}  // namespace quorate::sim

@@ -1,0 +1,94 @@
+"""A cluster for tests of spaces. Node i lives on 127.0.0.i, so that all can open a space's port."""
+import base64
+import json
+import pathlib
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
+from cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, Member, free_ports, run, wait_for  # noqa: E402,F401
+
+
+def b64(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+class Fleet(Cluster):
+    def __init__(self, size, **options):
+        super().__init__(size, **options)
+        for member in self.members:
+            self.house(member)
+
+    @staticmethod
+    def house(member):
+        member.host = f"127.0.0.{member.name[1:]}"
+        member.etcd = member.etcd.replace("127.0.0.1", member.host)
+
+    def wait_healthy(self):
+        """And until each has told its name: only then it gets copies."""
+        super().wait_healthy()
+        wait_for("all nodes to be up", lambda: all(node["state"] != "unstarted" for node in self.call("spaces/set-policy")["nodes"]))
+
+    def running(self):
+        return [member for member in self.members if member.process and member.process.poll() is None]
+
+    def node(self, name):
+        return next(member for member in self.members if member.name == name)
+
+    def quorate(self, *arguments, at=None, check=True, stdin=""):
+        endpoints = at.etcd if at else ",".join(member.etcd for member in self.running())
+        done = subprocess.run([QUORATE, *map(str, arguments), "--endpoints", endpoints, "--timeout", "30"], input=stdin, text=True,
+                              capture_output=True, timeout=5 * PATIENCE_SECONDS)
+        if check and done.returncode != 0:
+            raise CommandFailed(f"quorate {' '.join(map(str, arguments))}: {done.stderr.strip()}")
+        return done
+
+    def call(self, path, body=None, space=None, at=None, headers=None):
+        """Of the JSON gateway."""
+        headers = {**(headers or {}), **({"quorate-space": space} if space else {})}
+        request = urllib.request.Request(f"http://{(at or self.running()[0]).etcd}/v3/{path}", json.dumps(body or {}).encode(), headers)
+        try:
+            with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
+                return json.load(answer)
+        except urllib.error.HTTPError as error:
+            raise CommandFailed(f"{path}: {error.read().decode(errors='replace')}") from None
+
+    def create(self, name, *flags):
+        """Returns when it serves."""
+        self.quorate("space", "create", name, *flags)
+        return self.wait_serving(name)
+
+    def describe(self, name):
+        return self.call("spaces/describe", {"name": name})["space"]
+
+    def spaces(self):
+        return self.call("spaces/list").get("spaces", [])
+
+    def nodes_of(self, name):
+        return [copy["node"] for copy in self.describe(name)["copies"]]
+
+    def wait_serving(self, name, on=None):
+        def settled():
+            space = self.describe(name)
+            return space["state"] == "serving" and on in (None, [copy["node"] for copy in space["copies"]]) and space
+        return wait_for(f"space {name} to serve" + (f" on {on}" if on else ""), settled)
+
+    def put(self, space, key, value, at=None):
+        """Until it was acknowledged."""
+        return wait_for(f"a put in {space}", lambda: self.call("kv/put", {"key": b64(key), "value": b64(value)}, space, at))
+
+    def get(self, space, key, at=None):
+        found = wait_for(f"a get in {space}", lambda: self.call("kv/range", {"key": b64(key)}, space, at)).get("kvs")
+        return base64.b64decode(found[0].get("value", "")).decode() if found else None
+
+    def add_node(self):
+        member = Member(self, len(self.members), free_ports(3))
+        self.house(member)
+        wait_for("the member to be added", lambda: self.etcdctl("member", "add", member.name, "--peer-urls", f"http://{member.peer}"))
+        self.members.append(member)
+        self.size += 1
+        member.start("--initial-cluster-state", "existing")
+        wait_for("it to be up", lambda: any(node.get("name") == member.name for node in self.call("spaces/list")["nodes"]))
+        return member
