@@ -50,6 +50,22 @@ groups:
         annotations:
           summary: "{{ $labels.job }} refuses writes: {{ $labels.type }}"
           description: "Remove the cause, then: quorate alarm disarm. `quorate doctor` says how the cluster is."
+      - alert: QuorateSpaceDown
+        expr: |-
+          max by (job) (quorate_spaces_without_majority{job=~".*quorate.*"} and quorate_has_leader{job=~".*quorate.*"} == 1) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has spaces without a majority of their copies"
+          description: "quorate doctor names them. `quorate doctor` says how the cluster is."
+      - alert: QuorateSpaceAlarm
+        expr: |-
+          max by (job) (quorate_spaces_alarmed{job=~".*quorate.*"}) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has spaces that refuse writes"
+          description: "quorate doctor names them. `quorate doctor` says how the cluster is."
       - alert: QuorateVersionsMixed
         expr: |-
           max by (job) (quorate_versions_mixed_seconds{job=~".*quorate.*"}) > 86400

@@ -66,6 +66,16 @@ TxnRequest FullTxn() {
   return txn;
 }
 
+TEST(CommandBytes, OfSpacesNeverChange) {
+  const auto ends = [](CommandBody body, std::string_view with) {
+    return EncodeCommand({{}, std::move(body)}).ends_with(with);
+  };
+  EXPECT_TRUE(ends(PutSpace{"r"}, "\x3c\1r"));
+  EXPECT_TRUE(ends(EraseSpace{GroupId(2), 3}, "\x3d\2\3"));
+  EXPECT_TRUE(ends(PutPolicy{"r"}, "\x3e\1r"));
+  EXPECT_TRUE(ends(FollowFleet{"r"}, "\x3f\1r"));
+}
+
 std::vector<std::pair<CommandBody, std::string>> GoldenZnodeBodies() {
   const Acl acl{{3, {"s", "i"}}};
   const ZnodeOp op{ZnodeOp::Type::kSetAcl, "/", "d", true, -1, acl, Lifetime::kTtl, false, 9, ZnodeCode::kBadArguments};

@@ -12,6 +12,7 @@
 
 #include "coord/command.h"
 #include "coord/machine_test_util.h"
+#include "coord/space/rows.h"
 
 namespace quorate::coord {
 namespace any {
@@ -202,6 +203,16 @@ inline CommandBody ZnodeBody() {
       return WriteZnodes{{OpOnZnode()}, {{{"digest", Name()}}}};
   }
 }
+inline CommandBody SpaceBody() {
+  Space space;
+  space.group = GroupId(*rc::gen::inRange(2, 4));
+  space.version = *rc::gen::inRange(1, 3);
+  space.name = Name();
+  const std::vector<CommandBody> all{PutSpace{RowOf(space)}, EraseSpace{space.group, space.version},
+                                     PutPolicy{RowOf(FleetPolicy{space.version, 1, 1, {}, {}})},
+                                     FollowFleet{RowOf(Charter{space.version, {}})}};
+  return all[*rc::gen::inRange(0, 4)];
+}
 inline Envelope Sender() {
   Envelope envelope;
   if (*rc::gen::inRange(0, 2) == 0) {
@@ -214,6 +225,7 @@ inline Envelope Sender() {
   return envelope;
 }
 inline CommandBody Body() {
+  if (*rc::gen::inRange(0, 20) == 19) return SpaceBody();
   switch (*rc::gen::inRange(0, 28)) {
     case 25:
     case 26:

@@ -507,10 +507,12 @@ class Node {
     host_->backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
     recovery_.emplace(RecoveryReport::From(machine()));
     TakePulse();
-    admin_ = std::make_unique<Admin>(
-        Sources(), StatusSources{config_, host_->backend(), meter_, *pulse_, *recovery_, clock_.MonotonicNs()},
-        *frontend_);
-    frontend_->ServeMetrics([this] { return RenderMetrics(Sources()); });
+    admin_ = std::make_unique<Admin>(Sources(),
+                                     StatusSources{config_, host_->backend(), meter_, *pulse_, *recovery_,
+                                                   spaces_->overview(), clock_.MonotonicNs()},
+                                     *frontend_);
+    frontend_->ServeMetrics(
+        [this] { return RenderMetrics(Sources()) + spaces_->overview().Metrics(!machine().auth().enabled()); });
     const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
     fronts_.etcd.Become(frontend_.get(), *frontend_, count);
     fronts_.admin.Become(nullptr, *admin_, count);

@@ -117,14 +117,14 @@ def a_normal_day_is_quiet_and_a_bad_one_is_not():
 
 
 def every_other_alert_fires_for_its_cause_alone():
-    """A real member's numbers, with one of them changed."""
-    causes = {"MemberCutOff": ("has_leader", 0, 0), "EvenVoters": ("voters", 4, 0), "Alarm": ("alarm", 1, 0),  # metric, value, rise a minute
+    """A real member's numbers, with one of them changed: metric, value, rise a minute."""
+    causes = {"MemberCutOff": ("has_leader", 0, 0), "EvenVoters": ("voters", 4, 0), "Alarm": ("quorate_alarm", 1, 0),
               "VersionsMixed": ("versions_mixed", 1e5, 0), "BackupOld": ("backup_age", 1e5, 0), "CertificateEndsSoon": ("certificate", 1e5, 0),
               "CertificateEnded": ("certificate", -1, 0), "ConnectionsNearLimit": ("etcd_connections", 1e6, 0), "MemberBehind": ("lag_sec", 10, 0),
               "LeaderUnsteady": ("leader_changes", 1, 1), "ClocksApart": ("clock_behind", 2, 0), "ThreadAtLimit": ("reactor_busy", 0, 58),
               "NeverCompacted": ("quorate_revision", 1e5, 0), "QuotaNear": ("keyspace_bytes", 1.9e9, 0), "LittleRoom": ("disk_free", 1e8, 0),
               "DiskFull": ("disk_full", 1, 0), "SlowDisk": ("fsync", 0, 1), "DiskHangs": ("sync_waiting", 9, 0), "DiskErrors": ("failures", 0, 1),
-              "TransactionInDoubt": ("in_doubt", 61, 0)}
+              "TransactionInDoubt": ("in_doubt", 61, 0), "SpaceDown": ("without_majority", 1, 0), "SpaceAlarm": ("spaces_alarmed", 1, 0)}
     assert {*causes, "MemberDown", "NoMajority", "NotScraped"} == set(SEVERITIES)
     with Cluster(1, start=False) as cluster:
         pem = str(cluster.directory / "both.pem")

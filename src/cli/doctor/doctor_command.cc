@@ -28,6 +28,7 @@ struct DoctorArguments {
   std::string config_file;
   std::string backups;
   std::string ignore;
+  std::string space;  // empty: all
   std::int64_t backup_age_seconds = health::kBackupAgeSeconds;
 };
 
@@ -91,11 +92,15 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
   }
   if (on_machine) LookAtMachine(arguments, config, &facts);
   if (!arguments.backups.empty()) facts.backups = ReadBackupFolder(arguments.backups, facts.wall_ms);
+  Result<health::Findings> spaces = AskAboutSpaces(facts, arguments.space, arguments.connection);
+  if (!spaces.ok()) return spaces.status();
+  facts.spaces = *std::move(spaces);
   return facts;
 }
 
 // An election is no reason to wake anybody.
 bool MayBeAnElection(const Facts& facts) {
+  if (health::VerdictOf(facts.spaces) == "critical") return true;
   return std::any_of(facts.replies.begin(), facts.replies.end(), [](const Reply& reply) {
     return !reply.vitals.empty() && !health::Picture({reply.vitals.front()}).best().leader &&
            reply.vitals.front().leaderless_seconds == 0;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "server/health/finding.h"
 #include "server/health/vitals.h"
 
 namespace quorate::cli::doctor {
@@ -47,6 +48,7 @@ struct Facts {
   std::vector<health::Certificate> certificates;  // of the command itself
   std::optional<LocalMember> local;
   std::optional<BackupFolder> backups;
+  health::Findings spaces;
 };
 
 }  // namespace quorate::cli::doctor

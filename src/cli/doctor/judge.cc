@@ -229,6 +229,7 @@ Opinion Judge(const Facts& facts, const Standards& standards) {
   }
   if (facts.local) JudgeLocal(*facts.local, picture, &findings);
   if (facts.backups) JudgeBackups(*facts.backups, standards.backup_age_seconds, &findings);
+  findings.insert(findings.end(), facts.spaces.begin(), facts.spaces.end());
   health::Vitals self;
   self.name = "this command";
   self.wall_ms = facts.wall_ms;

@@ -36,6 +36,7 @@ enum class Check : std::uint8_t {
   kRoom,
   kQuota,
   kCompaction,
+  kSpaces,
   kTransactions,
   kDescriptors,
   kClocks,

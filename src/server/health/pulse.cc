@@ -9,6 +9,7 @@
 
 #include "base/quantities.h"
 #include "base/version.h"
+#include "coord/space/table.h"
 #include "env/posix/sync_times.h"
 #include "server/health/survey.h"
 
@@ -182,6 +183,7 @@ Vitals Pulse::Own() const {
   own.sync_waits_ms = env::SyncUnderWayNs() / kNsPerMs;
   for (const Reactors::Thread& thread : sources_.reactors.threads()) own.connections += thread.counted.connections_open;
   own.connections_max = sources_.connections_max;
+  own.spaces = std::ssize(sources_.backend.machine().spaces().all());
   return own;
 }
 

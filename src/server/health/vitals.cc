@@ -81,6 +81,7 @@ void EachField(Of<Vitals> auto& of, auto visit) {
   visit("open_files_max", of.open_files_max);
   visit("connections", of.connections);
   visit("connections_max", of.connections_max);
+  visit("spaces", of.spaces);
   visit("certificates", of.certificates);
 }
 

@@ -87,6 +87,7 @@ struct Vitals {
   std::int64_t open_files_max = 0;
   std::int64_t connections = 0;
   std::int64_t connections_max = 0;
+  std::int64_t spaces = 0;  // of the fleet
   std::vector<Certificate> certificates;
 
   const Seat* SeatOf(ReplicaId member) const;  // null: none

@@ -22,7 +22,7 @@ void Admin::Handle(const net::HttpRequest& request, std::function<void(net::Http
     response.body = "use GET\n";
   } else if (request.target == "/metrics") {
     response.content_type = "text/plain; version=0.0.4; charset=utf-8";
-    response.body = RenderMetrics(sources_);
+    response.body = RenderMetrics(sources_) + status_.overview.Metrics(true);
   } else if (request.target == "/status.json") {
     response.content_type = "application/json";
     response.body = StatusJson(status_, sources_.reactors, net::Reactor::NowNs());

@@ -5,6 +5,7 @@
 
 #include "fleet/fleet.h"
 #include "server/config/config.h"
+#include "server/spaces/overview.h"
 #include "server/spaces/service.h"
 
 namespace quorate::server::spaces {
@@ -23,10 +24,12 @@ class FleetNode {
 
   Status Open();  // the copies that the log names; blocks
   fleet::Fleet& fleet() { return fleet_; }
+  Overview& overview() { return overview_; }
 
  private:
   const Parts parts_;
   fleet::Fleet fleet_;
+  Overview overview_{fleet_};
   Service service_{parts_.config, fleet_};
 };
 

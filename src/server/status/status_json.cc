@@ -34,8 +34,10 @@ json::array Members(const StatusSources& sources, const health::Vitals& own) {
   return out;
 }
 
-json::object Verdict(const health::Picture& picture) {
-  const health::Findings findings = health::Diagnose(picture);
+json::object Verdict(const health::Picture& picture, const health::Findings& of_spaces) {
+  health::Findings findings = health::Diagnose(picture);
+  findings.insert(findings.end(), of_spaces.begin(), of_spaces.end());
+  health::SortWorstFirst(&findings);
   json::array all;
   for (const health::Finding& finding : findings) {
     json::array mend;
@@ -117,7 +119,8 @@ std::string StatusJson(const StatusSources& sources, const Reactors& reactors, s
       {"resident_bytes", ResidentBytes()},
       {"uptime_seconds", (now_ns - sources.began_ns) / 1'000'000'000},
       {"members", Members(sources, vitals.front())},
-      {"health", Verdict(health::Picture(vitals))},
+      {"health", Verdict(health::Picture(vitals), sources.overview.Findings())},
+      {"spaces", vitals.front().spaces},
       {"alarms", Alarms(machine)},
       {"transactions", Transactions(sources.recovery)},
       {"seconds", Seconds(sources.meter, now_ns)},

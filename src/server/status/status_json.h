@@ -12,6 +12,7 @@
 #include "server/health/pulse.h"
 #include "server/metrics/meter.h"
 #include "server/reactors/reactors.h"
+#include "server/spaces/overview.h"
 
 namespace quorate::server {
 
@@ -21,6 +22,7 @@ struct StatusSources {
   Meter& meter;
   const health::Pulse& pulse;
   RecoveryReport& recovery;
+  spaces::Overview& overview;
   std::uint64_t began_ns = 0;  // monotonic, of the process
 };
 

@@ -1,0 +1,39 @@
+// Overview: the spaces as a node shows them: in its metrics, and in the verdict of its status page. CheckSpaces judges
+// them for that and for `quorate doctor`.
+//
+// Owned by FleetNode. Thread rule: the home thread; CheckSpaces is pure. Invariant: however many spaces there are, the
+// number of series and of findings is bounded.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "server/health/finding.h"
+
+namespace quorate::fleet {
+class Fleet;
+}
+namespace quorate::v1 {
+class ListSpacesResponse;
+}
+
+namespace quorate::server::spaces {
+
+health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms);
+
+class Overview {
+ public:
+  explicit Overview(fleet::Fleet& fleet) : fleet_(fleet) {}
+
+  // Of this node's copies. `by_name`: the busiest have series of their own.
+  std::string Metrics(bool by_name) const;
+  // As of the last census; asking has the next one taken.
+  const health::Findings& Findings();
+
+ private:
+  fleet::Fleet& fleet_;
+  health::Findings findings_;
+  std::uint64_t asked_ns_ = 0;
+};
+
+}  // namespace quorate::server::spaces
