@@ -94,6 +94,7 @@ add_subdirectory(crash_lab)
 add_subdirectory(packaging)
 add_subdirectory(zookeeper)
 add_subdirectory(consul)
+add_subdirectory(spaces)
 add_subdirectory(kubernetes)
 add_test(NAME mutants.places COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/places_test.py)
 

@@ -55,6 +55,11 @@ class Fleet(Cluster):
         except urllib.error.HTTPError as error:
             raise CommandFailed(f"{path}: {error.read().decode(errors='replace')}") from None
 
+    @staticmethod
+    def metrics(member):
+        with urllib.request.urlopen(f"http://{member.admin}/metrics", timeout=PATIENCE_SECONDS) as answer:
+            return answer.read().decode()
+
     def create(self, name, *flags):
         """Returns when it serves."""
         self.quorate("space", "create", name, *flags)

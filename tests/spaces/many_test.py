@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""A hundred spaces on three nodes, with --thousand a thousand: a neighbour writes much, a node is killed, one replaced, all restarted."""
+import concurrent.futures
+import re
+import shutil
+import signal
+import sys
+
+from fleet import Fleet, run, wait_for
+
+NAMES = [f"s{number}" for number in range(1000 if "--thousand" in sys.argv else 100)]
+sys.argv = [word for word in sys.argv if word != "--thousand"]
+
+
+def for_each(do):
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        return list(pool.map(do, NAMES))
+
+
+def many_spaces_come_through():
+    with Fleet(3, flags=("--election-timeout", "1s")) as fleet:
+        def all_serve():
+            wait_for("all to serve", lambda: all(space["state"] == "serving" for space in fleet.spaces()))
+
+        def write(key):
+            for_each(lambda name: fleet.put(name, key, name))
+        for_each(lambda name: fleet.call("spaces/create", {"name": name, "protocol": ("raft", "paxos", "zab")[int(name[1:]) % 3]}))
+        write("created")
+        all_serve()
+        wait_for("all to sleep", lambda: all(member.metric("quorate_spaces_asleep") == len(NAMES) for member in fleet.members))
+        copies = re.findall(r"^quorate_space_copies\S+ (\d+)", fleet.metrics(fleet.members[0]), re.MULTILINE)
+        assert len(copies) == 21 and sum(map(int, copies)) == len(NAMES)
+
+        oldest = min((fleet.members[0].data_dir / "wal").glob("*.segment"))
+        wait_for("the sleepers to let the log go", lambda: fleet.put("s0", "much", "v" * 1_000_000) and not oldest.exists())
+
+        last = fleet.members[2]
+        last.kill()
+        write("killed")
+        shutil.rmtree(last.data_dir)
+        last.start()
+        all_serve()
+        write("replaced")
+        for how in (signal.SIGKILL, signal.SIGTERM):
+            for member in fleet.members:
+                member.kill(how)
+            for member in fleet.members:
+                member.start()
+            all_serve()
+        for key in ("created", "killed", "replaced"):
+            assert for_each(lambda name: fleet.get(name, key, last)) == NAMES
+
+
+run([many_spaces_come_through])

@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""Copies move while their spaces serve: by hand, to a new node, off a dead one, off one that leaves."""
+import contextlib
+import http.client
+import itertools
+import threading
+
+from fleet import CommandFailed, Fleet, b64, run, wait_for
+
+
+@contextlib.contextmanager
+def written_to(fleet, names):
+    """Afterwards each space has all that was acknowledged, under the revision that was told, and nothing of another."""
+    stop, acknowledged = threading.Event(), {name: {} for name in names}
+
+    def write():
+        for number, name in enumerate(itertools.cycle(names)):
+            if stop.wait(0.005):
+                return
+            running, key = fleet.running(), b64(f"key{number}")
+            with contextlib.suppress(OSError, CommandFailed, http.client.HTTPException):
+                put = fleet.call("kv/put", {"key": key, "value": b64(name)}, name, running[number // len(names) % len(running)])
+                acknowledged[name][key] = put["header"]["revision"]
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        wait_for("writes in each", lambda: all(acknowledged.values()))
+        yield
+    finally:
+        stop.set()
+        writer.join()
+    for name, at in itertools.product(names, fleet.running()):
+        found = wait_for("all keys", lambda: fleet.call("kv/range", {"key": b64("key"), "range_end": b64("kez")}, name, at))["kvs"]
+        assert {kv["value"] for kv in found} == {b64(name)}
+        assert acknowledged[name].items() <= {kv["key"]: kv["mod_revision"] for kv in found}.items(), name
+
+
+def nodes(fleet):
+    return {node["name"]: (int(node.get("copies", 0)), int(node.get("leaders", 0))) for node in fleet.call("spaces/list")["nodes"]}
+
+
+def create_mixed(fleet, count, *flags):
+    names = [f"s{number}" for number in range(count)]
+    for name, protocol in zip(names, itertools.cycle(("raft", "paxos", "zab"))):
+        fleet.quorate("space", "create", name, "--protocol", protocol, *flags)
+    return names
+
+
+def the_only_copy_of_megabytes_goes_away_and_comes_back():
+    with Fleet(3) as fleet:
+        fleet.create("a", "--on", "n1")
+        for number in range(24):
+            fleet.put("a", f"large{number}", "v" * 500_000)
+        with written_to(fleet, ["a"]):
+            fleet.quorate("space", "update", "a", "--on", "")
+            for source, target in (("n1", "n2"), ("n2", "n1")):
+                fleet.quorate("space", "move", "a", "--from", source, "--to", target)
+                assert fleet.nodes_of("a") == [target]
+            fleet.quorate("space", "update", "a", "--copies", 3)
+            fleet.wait_serving("a", ["n1", "n2", "n3"])
+        assert fleet.get("a", "large0", fleet.members[2]) == "v" * 500_000
+
+
+def a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first():
+    with Fleet(3) as fleet:
+        with written_to(fleet, create_mixed(fleet, 12)):
+            assert "no other node" in fleet.quorate("member", "remove", "n3", check=False).stderr
+            fleet.add_node()
+            assert "to n4" in fleet.quorate("space", "balance", "--dry-run").stdout and nodes(fleet)["n4"] == (0, 0)
+            fleet.quorate("space", "nodes", "--moves-at-once", 4)
+            wait_for("a balance", lambda: fleet.quorate("space", "balance") and all(
+                8 <= copies <= 10 and 2 <= leaders <= 4 for copies, leaders in nodes(fleet).values()))
+            assert "being emptied first" in fleet.quorate("member", "remove", "n3", check=False).stderr
+
+            def empty():
+                assert sum(len(space["copies"]) > 3 for space in fleet.spaces()) <= 4
+                return nodes(fleet)["n3"] == (0, 0)
+            wait_for("it to be empty", empty)
+            fleet.quorate("member", "remove", "n3")
+            fleet.members[2].kill()
+
+
+def a_dead_nodes_copies_are_made_in_its_zone():
+    with Fleet(4) as fleet:
+        for member, zone in zip(fleet.members, "abcc"):
+            fleet.quorate("space", "node", member.name, "--zone", zone)
+        names = create_mixed(fleet, 6, "--across-zones")
+        assert [copies for copies, _ in nodes(fleet).values()] == [6, 6, 3, 3]
+        with written_to(fleet, names):
+            fleet.quorate("space", "nodes", "--replace-after", "1s")
+            fleet.members[2].kill()
+            for name in names:
+                fleet.wait_serving(name, ["n1", "n2", "n4"])
+            fleet.members[2].start()
+            wait_for("it to drop what it had", lambda: fleet.members[2].healthy() and "quorate_space_copies" not in fleet.metrics(fleet.members[2]))
+
+
+run([the_only_copy_of_megabytes_goes_away_and_comes_back, a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first,
+     a_dead_nodes_copies_are_made_in_its_zone])
