@@ -17,8 +17,8 @@ from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
 from everything import case, fill, holdings, requests  # noqa: E402
 
 LOAD_SECONDS = 4
-RELEASED = "f5b6471"  # from here on a cluster can also go back,
-STAYS = ["--feature-level-max", "4"]  # when the new members stay at its feature level
+# A cluster can also go back to these, when the new members stay at their feature level.
+RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7}
 
 
 def previous():
@@ -64,9 +64,9 @@ def wait_equal(cluster):
     wait_for("the same keys on all members", lambda: len({content(cluster, member) for member in cluster.members}) == 1)
 
 
-def restart(cluster, member, how):
+def restart(cluster, member, how, *flags):
     member.kill(how)
-    member.start()
+    member.start(*flags)
     wait_for("a healthy cluster", lambda: all(each.healthy() for each in cluster.members))
 
 
@@ -121,6 +121,7 @@ def everything_is_understood(cluster, life):
 def a_cluster_is_taken_over_in_any_order_and_back(commit, protocol):
     """Each member changes its build while it is so far behind that it needs a snapshot, which a leader of the other build may send."""
     old = binary_of(commit)
+    flags = {old: [], QUORATE: ["--feature-level-max", str(RELEASED[commit])]}
     with Cluster(3, protocol=protocol, start=False, flags=FLAGS) as cluster:
         for member in cluster.members:
             member.binary = old
@@ -131,10 +132,14 @@ def a_cluster_is_taken_over_in_any_order_and_back(commit, protocol):
             member = cluster.members[index]
             leave_behind(cluster, member, 12)
             member.binary = binary
-            member.start(*(STAYS if binary == QUORATE else []))
+            member.start(*flags[binary])
             cluster.wait_healthy()
             assert member.metric("quorate_snapshots_installed_total") >= 1, "it was taught by the log alone"
             everything_is_understood(cluster, f"step-{step}")
+            # Who has sent a snapshot keeps the log behind it for two minutes, up to the snapshot's size: the next member would not fall behind.
+            for other in cluster.members:
+                if other is not member:
+                    restart(cluster, other, signal.SIGTERM, *flags[other.binary])
         load(cluster)
 
 
@@ -142,4 +147,4 @@ if __name__ == "__main__":
     run([case(test, commit, protocol) for commit, protocol in previous()
          for test in (one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded, a_cluster_is_upgraded_member_by_member,
                       a_cluster_is_taken_over_in_any_order_and_back)
-         if commit.startswith(RELEASED) or test is not a_cluster_is_taken_over_in_any_order_and_back])
+         if commit in RELEASED or test is not a_cluster_is_taken_over_in_any_order_and_back])
