@@ -78,7 +78,8 @@ math(EXPR mib_a_core ${machine})
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND mib_a_core GREATER 3500)
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
-# Tests run once, so compile time counts, and -Og takes less than -O0. What g++ 12 then guesses from the flow of values is mostly wrong.
+# For tests, and for commands that wait for a server: compile time counts, and -Og takes less than -O0.
+# What g++ 12 then guesses from the flow of values is mostly wrong.
 set(QUORATE_TEST_OPTIONS -Og -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-format-truncation)
 if(QUORATE_BUGS)
   target_compile_definitions(quorate_options INTERFACE QUORATE_BUGS=1)

@@ -1,8 +1,18 @@
 # The one executable that people run: build/<preset>/quorate. All but main() is a library, for the tests.
 quorate_sources(cli_sources FALSE)
 list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random)\\.cc$")
+# Commands wait for a server, and are compiled quickly; the load generator is compiled to be fast.
+set(load_sources ${cli_sources})
+list(FILTER load_sources INCLUDE REGEX "/cli/bench/[^/]*$")
+list(FILTER load_sources EXCLUDE REGEX "_commands?\\.cc$")
+list(REMOVE_ITEM cli_sources ${load_sources})
 quorate_units(cli_units "${cli_sources}" units)
+quorate_units(load_units "${load_sources}" load_units)
+set_source_files_properties(${cli_units} PROPERTIES COMPILE_OPTIONS "${QUORATE_TEST_OPTIONS}")
+add_library(quorate_load STATIC ${load_units})
+target_link_libraries(quorate_load PUBLIC quorate_cli)
 add_library(quorate_cli STATIC ${cli_units})
+target_link_libraries(quorate_cli PRIVATE quorate_load)
 find_library(YAML_STATIC libyaml.a REQUIRED)
 target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_client quorate_client_library quorate_ledger_client quorate_sim PRIVATE ${YAML_STATIC})
 set(notices ${CMAKE_CURRENT_BINARY_DIR}/notices.cc)
@@ -17,6 +27,14 @@ target_link_libraries(quorate PRIVATE quorate_cli)
 if(CMAKE_BUILD_TYPE STREQUAL Release)
   find_library(JEMALLOC_LIBRARY NAMES libjemalloc_pic.a REQUIRED)
   target_link_libraries(quorate PRIVATE ${JEMALLOC_LIBRARY})
+  # Of an inline function the linker takes the first copy, which must not be a command's: all else comes before them.
+  foreach(library base env consensus wal replica store store_rocksdb coord host fleet net edge proto frontend zookeeper server client
+                  client_library load sim)
+    get_target_property(type quorate_${library} TYPE)
+    if(type STREQUAL STATIC_LIBRARY)
+      target_sources(quorate PRIVATE $<TARGET_OBJECTS:quorate_${library}>)
+    endif()
+  endforeach()
   # One file for most Linux systems. libgcc_s stays shared: the static one wants a newer glibc than all the rest.
   target_sources(quorate PRIVATE arc4random.cc)
   set(linked ${CMAKE_CURRENT_BINARY_DIR}/linked.d)

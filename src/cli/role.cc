@@ -46,27 +46,27 @@ Result<GrantedKeys> RangeOf(const RoleArguments& arguments) {
   return GrantedKeys{arguments.key, arguments.from_key ? kOpenEnd : arguments.end};
 }
 
-void Say(const RoleArguments& arguments, const std::string& sentence) {
+void SayOfRole(const RoleArguments& arguments, const std::string& sentence) {
   std::puts(arguments.json ? JsonObject().Add("role", arguments.role).Line().c_str() : sentence.c_str());
 }
 
-int AddOne(RoleArguments& arguments) {
+int CreateRole(RoleArguments& arguments) {
   etcdserverpb::AuthRoleAddRequest request;
   request.set_name(arguments.role);
   return AskAuth<etcdserverpb::AuthRoleAddResponse>(arguments, "role add", "RoleAdd", request, false, [&](const auto&) {
-    Say(arguments, "Role " + arguments.role + " created");
+    SayOfRole(arguments, "Role " + arguments.role + " created");
   });
 }
 
-int DeleteOne(RoleArguments& arguments) {
+int DeleteRole(RoleArguments& arguments) {
   etcdserverpb::AuthRoleDeleteRequest request;
   request.set_role(arguments.role);
   return AskAuth<etcdserverpb::AuthRoleDeleteResponse>(
       arguments, "role delete", "RoleDelete", request, false,
-      [&](const auto&) { Say(arguments, "Role " + arguments.role + " deleted"); });
+      [&](const auto&) { SayOfRole(arguments, "Role " + arguments.role + " deleted"); });
 }
 
-int Get(RoleArguments& arguments) {
+int GetRole(RoleArguments& arguments) {
   etcdserverpb::AuthRoleGetRequest request;
   request.set_role(arguments.role);
   return AskAuth<etcdserverpb::AuthRoleGetResponse>(
@@ -74,7 +74,7 @@ int Get(RoleArguments& arguments) {
       [&](const auto& answer) { PrintRole(arguments.role, answer, arguments.json); });
 }
 
-int List(RoleArguments& arguments) {
+int ListRoles(RoleArguments& arguments) {
   return AskAuth<etcdserverpb::AuthRoleListResponse>(
       arguments, "role list", "RoleList", etcdserverpb::AuthRoleListRequest(), true, [&](const auto& answer) {
         for (const std::string& name : answer.roles()) {
@@ -83,7 +83,7 @@ int List(RoleArguments& arguments) {
       });
 }
 
-int GrantPermission(RoleArguments& arguments) {
+int GrantToRole(RoleArguments& arguments) {
   etcdserverpb::AuthRoleGrantPermissionRequest request;
   request.set_name(arguments.role);
   const Result<GrantedKeys> range = RangeOf(arguments);
@@ -96,10 +96,10 @@ int GrantPermission(RoleArguments& arguments) {
                                                       : authpb::Permission::READWRITE);
   return AskAuth<etcdserverpb::AuthRoleGrantPermissionResponse>(
       arguments, "role grant-permission", "RoleGrantPermission", request, false,
-      [&](const auto&) { Say(arguments, "Role " + arguments.role + " updated"); });
+      [&](const auto&) { SayOfRole(arguments, "Role " + arguments.role + " updated"); });
 }
 
-int RevokePermission(RoleArguments& arguments) {
+int RevokeFromRole(RoleArguments& arguments) {
   const Result<GrantedKeys> range = RangeOf(arguments);
   if (!range.ok()) return FailToRun("role revoke-permission", range.status().message());
   etcdserverpb::AuthRoleRevokePermissionRequest request;
@@ -111,16 +111,17 @@ int RevokePermission(RoleArguments& arguments) {
         const std::string of = range->end.empty()       ? "key " + arguments.key
                                : range->end == kOpenEnd ? "range [" + arguments.key + ", <open ended>"
                                                         : "range [" + arguments.key + ", " + range->end + ")";
-        Say(arguments, "Permission of " + of + " is revoked from role " + arguments.role);
+        SayOfRole(arguments, "Permission of " + of + " is revoked from role " + arguments.role);
       });
 }
 
-struct Command {
+struct RoleCommand {
   CLI::App* app;
   std::shared_ptr<RoleArguments> arguments;
 };
 
-Command Add(CLI::App* role, const char* name, const char* help, Action* action, int (*run)(RoleArguments&)) {
+RoleCommand AddRoleCommand(CLI::App* role, const char* name, const char* help, Action* action,
+                           int (*run)(RoleArguments&)) {
   auto arguments = std::make_shared<RoleArguments>();
   CLI::App* command = role->add_subcommand(name, help);
   AddConnectionOptions(*command, arguments.get());
@@ -129,7 +130,7 @@ Command Add(CLI::App* role, const char* name, const char* help, Action* action, 
   return {command, arguments};
 }
 
-void AddRange(const Command& command) {
+void AddRange(const RoleCommand& command) {
   RoleArguments& arguments = *command.arguments;
   command.app->add_option("KEY", arguments.key)->required();
   command.app->add_option("END", arguments.end, "the first key behind the range; without it, KEY alone")
@@ -170,22 +171,22 @@ void PrintRole(const std::string& role, const etcdserverpb::AuthRoleGetResponse&
 void AddRole(CLI::App& app, Action* action) {
   CLI::App* role = app.add_subcommand("role", "Roles, and the keys that they permit.");
   role->require_subcommand(1);
-  Command command = Add(role, "add", "Make a role.", action, AddOne);
+  RoleCommand command = AddRoleCommand(role, "add", "Make a role.", action, CreateRole);
   command.app->add_option("ROLE", command.arguments->role)->required();
-  command = Add(role, "delete", "Delete a role; its users lose it.", action, DeleteOne);
+  command = AddRoleCommand(role, "delete", "Delete a role; its users lose it.", action, DeleteRole);
   command.app->add_option("ROLE", command.arguments->role)->required();
-  command = Add(role, "get", "Show what a role permits.", action, Get);
+  command = AddRoleCommand(role, "get", "Show what a role permits.", action, GetRole);
   command.app->add_option("ROLE", command.arguments->role)->required();
-  Add(role, "list", "List all roles.", action, List);
-  command = Add(role, "grant-permission", "Permit keys.", action, GrantPermission);
+  AddRoleCommand(role, "list", "List all roles.", action, ListRoles);
+  command = AddRoleCommand(role, "grant-permission", "Permit keys.", action, GrantToRole);
   command.app->alias("grant");  // etcdctl takes beginnings of its commands' names
   command.app->add_option("ROLE", command.arguments->role)->required();
   command.app->add_option("TYPE", command.arguments->type, "read, write or readwrite")
       ->required()
       ->transform(CLI::IsMember({"read", "write", "readwrite"}, CLI::ignore_case));
   AddRange(command);
-  command = Add(role, "revoke-permission", "Permit keys no more; the range must be one that was granted.", action,
-                RevokePermission);
+  command = AddRoleCommand(role, "revoke-permission", "Permit keys no more; the range must be one that was granted.",
+                           action, RevokeFromRole);
   command.app->alias("revoke");
   command.app->add_option("ROLE", command.arguments->role)->required();
   AddRange(command);

@@ -24,7 +24,7 @@ struct UserArguments : ConnectionArguments {
 };
 
 // One line: a sentence, or the user (and role) that it is about.
-void Say(const UserArguments& arguments, const std::string& sentence) {
+void SayOfUser(const UserArguments& arguments, const std::string& sentence) {
   if (!arguments.json) return void(std::puts(sentence.c_str()));
   JsonObject line;
   line.Add("user", arguments.name);
@@ -36,7 +36,7 @@ Result<std::string> TypedPassword(const UserArguments& arguments) {
   return arguments.interactive ? AskNewPassword(arguments.name) : ReadPassword();
 }
 
-int AddOne(UserArguments& arguments) {
+int CreateUser(UserArguments& arguments) {
   etcdserverpb::AuthUserAddRequest request;
   request.mutable_options()->set_no_password(arguments.no_password);
   const std::size_t colon = arguments.name.find(':');
@@ -55,7 +55,7 @@ int AddOne(UserArguments& arguments) {
   }
   request.set_name(arguments.name);
   return AskAuth<etcdserverpb::AuthUserAddResponse>(arguments, "user add", "UserAdd", request, false, [&](const auto&) {
-    Say(arguments, "User " + arguments.name + " created");
+    SayOfUser(arguments, "User " + arguments.name + " created");
   });
 }
 
@@ -67,15 +67,15 @@ int ChangePassword(UserArguments& arguments) {
   request.set_password(*typed);
   return AskAuth<etcdserverpb::AuthUserChangePasswordResponse>(
       arguments, "user passwd", "UserChangePassword", request, false,
-      [&](const auto&) { Say(arguments, "Password updated"); });
+      [&](const auto&) { SayOfUser(arguments, "Password updated"); });
 }
 
-int DeleteOne(UserArguments& arguments) {
+int DeleteUser(UserArguments& arguments) {
   etcdserverpb::AuthUserDeleteRequest request;
   request.set_name(arguments.name);
   return AskAuth<etcdserverpb::AuthUserDeleteResponse>(
       arguments, "user delete", "UserDelete", request, false,
-      [&](const auto&) { Say(arguments, "User " + arguments.name + " deleted"); });
+      [&](const auto&) { SayOfUser(arguments, "User " + arguments.name + " deleted"); });
 }
 
 int ShowRoles(const UserArguments& arguments, const std::vector<std::string>& roles) {
@@ -106,7 +106,7 @@ int ShowUser(const UserArguments& arguments, const etcdserverpb::AuthUserGetResp
   return kExitGood;
 }
 
-int Get(UserArguments& arguments) {
+int GetUser(UserArguments& arguments) {
   etcdserverpb::AuthUserGetRequest request;
   request.set_name(arguments.name);
   int shown = kExitGood;
@@ -116,7 +116,7 @@ int Get(UserArguments& arguments) {
   return asked == kExitGood ? shown : asked;
 }
 
-int List(UserArguments& arguments) {
+int ListUsers(UserArguments& arguments) {
   return AskAuth<etcdserverpb::AuthUserListResponse>(
       arguments, "user list", "UserList", etcdserverpb::AuthUserListRequest(), true, [&](const auto& answer) {
         for (const std::string& name : answer.users()) {
@@ -125,30 +125,31 @@ int List(UserArguments& arguments) {
       });
 }
 
-int GrantRole(UserArguments& arguments) {
+int GrantToUser(UserArguments& arguments) {
   etcdserverpb::AuthUserGrantRoleRequest request;
   request.set_user(arguments.name);
   request.set_role(arguments.role);
   return AskAuth<etcdserverpb::AuthUserGrantRoleResponse>(
       arguments, "user grant-role", "UserGrantRole", request, false,
-      [&](const auto&) { Say(arguments, "Role " + arguments.role + " is granted to user " + arguments.name); });
+      [&](const auto&) { SayOfUser(arguments, "Role " + arguments.role + " is granted to user " + arguments.name); });
 }
 
-int RevokeRole(UserArguments& arguments) {
+int RevokeFromUser(UserArguments& arguments) {
   etcdserverpb::AuthUserRevokeRoleRequest request;
   request.set_name(arguments.name);
   request.set_role(arguments.role);
   return AskAuth<etcdserverpb::AuthUserRevokeRoleResponse>(
       arguments, "user revoke-role", "UserRevokeRole", request, false,
-      [&](const auto&) { Say(arguments, "Role " + arguments.role + " is revoked from user " + arguments.name); });
+      [&](const auto&) { SayOfUser(arguments, "Role " + arguments.role + " is revoked from user " + arguments.name); });
 }
 
-struct Command {
+struct UserCommand {
   CLI::App* app;
   std::shared_ptr<UserArguments> arguments;
 };
 
-Command Add(CLI::App* user, const char* name, const char* help, Action* action, int (*run)(UserArguments&)) {
+UserCommand AddUserCommand(CLI::App* user, const char* name, const char* help, Action* action,
+                           int (*run)(UserArguments&)) {
   auto arguments = std::make_shared<UserArguments>();
   CLI::App* command = user->add_subcommand(name, help);
   AddConnectionOptions(*command, arguments.get());
@@ -157,7 +158,7 @@ Command Add(CLI::App* user, const char* name, const char* help, Action* action, 
   return {command, arguments};
 }
 
-void AddInteractive(const Command& command) {
+void AddInteractive(const UserCommand& command) {
   command.app->add_flag("--interactive", command.arguments->interactive,
                         "ask for the password twice; --interactive=false reads it from standard input");
 }
@@ -167,23 +168,24 @@ void AddInteractive(const Command& command) {
 void AddUser(CLI::App& app, Action* action) {
   CLI::App* user = app.add_subcommand("user", "Users, their passwords and roles.");
   user->require_subcommand(1);
-  Command command = Add(user, "add", "Make a user.", action, AddOne);
+  UserCommand command = AddUserCommand(user, "add", "Make a user.", action, CreateUser);
   command.app->add_option("NAME", command.arguments->name, "or NAME:PASSWORD")->required();
   command.app->add_option("--new-user-password", command.arguments->new_password, "its password");
   command.app->add_flag("--no-password", command.arguments->no_password, "known by its client certificate alone");
   AddInteractive(command);
-  command = Add(user, "passwd", "Change a password; who has a token must show the new one.", action, ChangePassword);
+  command = AddUserCommand(user, "passwd", "Change a password; who has a token must show the new one.", action,
+                           ChangePassword);
   command.app->add_option("NAME", command.arguments->name)->required();
   AddInteractive(command);
-  command = Add(user, "delete", "Delete a user.", action, DeleteOne);
+  command = AddUserCommand(user, "delete", "Delete a user.", action, DeleteUser);
   command.app->add_option("NAME", command.arguments->name)->required();
-  command = Add(user, "get", "Show a user's roles.", action, Get);
+  command = AddUserCommand(user, "get", "Show a user's roles.", action, GetUser);
   command.app->add_option("NAME", command.arguments->name)->required();
   command.app->add_flag("--detail", command.arguments->detail, "and what they permit");
-  Add(user, "list", "List all users.", action, List);
+  AddUserCommand(user, "list", "List all users.", action, ListUsers);
   for (const bool grant : {true, false}) {
-    command = grant ? Add(user, "grant-role", "Give a role to a user.", action, GrantRole)
-                    : Add(user, "revoke-role", "Take a role from a user.", action, RevokeRole);
+    command = grant ? AddUserCommand(user, "grant-role", "Give a role to a user.", action, GrantToUser)
+                    : AddUserCommand(user, "revoke-role", "Take a role from a user.", action, RevokeFromUser);
     command.app->alias(grant ? "grant" : "revoke");  // etcdctl takes beginnings of its commands' names
     command.app->add_option("NAME", command.arguments->name)->required();
     command.app->add_option("ROLE", command.arguments->role)->required();

@@ -26,7 +26,7 @@ using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
 // Echoes; "/t.T/Who" answers with the name in the client's certificate.
-struct Service : GrpcService {
+struct TlsService : GrpcService {
   struct Handler : CallHandler {
     Handler(ServerCall& c, bool w) : call(c), who(w) {}
     void OnMessage(std::string_view message) override {
@@ -42,7 +42,7 @@ struct Service : GrpcService {
   }
 };
 
-using Call = RecordedCall;
+using TlsCall = RecordedCall;
 
 ServerLimits Impatient() {
   ServerLimits limits;
@@ -109,7 +109,7 @@ class TlsStreamTest : public ::testing::Test {
 
   env::TestFolder folder_;
   env::TestCa ca_{"test CA"};
-  Service service_;
+  TlsService service_;
   boost::asio::io_context context_{1};
   Reactor reactor_{context_};
   Status why_;
@@ -119,14 +119,14 @@ class TlsStreamTest : public ::testing::Test {
 TEST_F(TlsStreamTest, LargeMessagesPassBothWaysUnderFlowControl) {
   TestServer server(&service_, nullptr, {}, ServerTls(false));
   ASSERT_TRUE(Connect(server.port(), ClientTls(false))) << why_.message();
-  std::vector<Call> calls(4);
-  for (Call& call : calls) {
+  std::vector<TlsCall> calls(4);
+  for (TlsCall& call : calls) {
     ClientCall* const stream = channel_->Start("/t.T/Echo", &call, 0);
     for (int i = 0; i < 8; ++i) stream->Send(std::string(2'000'000, static_cast<char>('a' + i)));
     stream->HalfClose();
   }
   ASSERT_TRUE(RunUntil([&] { return channel_->metrics().calls_open == 0; }));
-  for (const Call& call : calls) {
+  for (const TlsCall& call : calls) {
     ASSERT_TRUE(call.end.status.ok()) << call.end.status.message();
     ASSERT_EQ(call.messages.size(), 8u);
     for (int i = 0; i < 8; ++i) {
@@ -138,7 +138,7 @@ TEST_F(TlsStreamTest, LargeMessagesPassBothWaysUnderFlowControl) {
 TEST_F(TlsStreamTest, AHandlerLearnsTheNameInTheClientsCertificate) {
   TestServer server(&service_, nullptr, {}, ServerTls(true));
   ASSERT_TRUE(Connect(server.port(), ClientTls(true))) << why_.message();
-  Call call;
+  TlsCall call;
   channel_->Unary("/t.T/Who", "?", &call, 0);
   ASSERT_TRUE(RunUntil([&] { return call.done > 0; }));
   EXPECT_EQ(call.messages, std::vector<std::string>{"root"});
@@ -225,7 +225,7 @@ TEST_F(TlsStreamTest, ANewCertificateIsShownToNewConnectionsAndOldOnesStay) {
   EXPECT_FALSE(Connect(server.port(), ClientTls(false)));
   next.WriteTo(folder_.File("ca.pem"));
   EXPECT_TRUE(Connect(server.port(), ClientTls(false))) << why_.message();
-  Call call;
+  TlsCall call;
   old_channel->Unary("/t.T/Echo", "still here", &call, 0);
   ASSERT_TRUE(RunUntil([&] { return call.done > 0; }));
   EXPECT_TRUE(call.end.status.ok());
@@ -234,7 +234,7 @@ TEST_F(TlsStreamTest, ANewCertificateIsShownToNewConnectionsAndOldOnesStay) {
 TEST_F(TlsStreamTest, AClientThatVanishesInTheMiddleLeavesNothingBehind) {
   TestServer server(&service_, nullptr, {}, ServerTls(false));
   ASSERT_TRUE(Connect(server.port(), ClientTls(false)));
-  Call call;
+  TlsCall call;
   ClientCall* const stream = channel_->Start("/t.T/Echo", &call, 0);
   stream->Send(std::string(2'000'000, 'x'));
   ASSERT_TRUE(RunUntil([&] { return server.metrics().calls_open == 1; }));

@@ -111,16 +111,16 @@ TEST(WebSocketTest, WhatNoClientMaySendEndsIt) {
 }
 
 // Answers each line with itself; "bye" ends the answer.
-struct Echo : HttpService {
+struct SocketEcho : HttpService {
   struct Handler : HttpHandler {
-    Handler(Echo& s, HttpExchange& e) : service(s), exchange(e) {}
+    Handler(SocketEcho& s, HttpExchange& e) : service(s), exchange(e) {}
     void OnBody(std::string_view line) override {
       ++service.lines;
       if (line == "bye\n") return exchange.End();
       exchange.Write(std::string(line));
     }
     void OnDone() override { ++service.done; }
-    Echo& service;
+    SocketEcho& service;
     HttpExchange& exchange;
   };
   std::unique_ptr<HttpHandler> OpenHttp(HttpRequest& request, HttpExchange& exchange) override {
@@ -174,7 +174,7 @@ class WebSocketConnectionTest : public testing::Test {
   const std::string hello_ =
       "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
       "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\nX-More: yes\r\n\r\n";
-  Echo echo_;
+  SocketEcho echo_;
   TestServer server_{nullptr, &echo_};
   boost::asio::io_context context_;
   boost::asio::ip::tcp::socket client_{context_};
@@ -243,7 +243,7 @@ TEST_F(WebSocketConnectionTest, WhoTakesNoAnswersIsNotReadFrom) {
 TEST_F(WebSocketConnectionTest, WhoBeginsAMessageMustGoOn) {
   ServerLimits limits;
   limits.http1_idle_timeout_ns = 100'000'000;
-  Echo echo;
+  SocketEcho echo;
   TestServer server(nullptr, &echo, limits);
   do {  // on a busy machine the request may come too late
     client_.close();

@@ -28,11 +28,11 @@ constexpr std::uint64_t kBallot = 9;
 
 // Carries encoded messages between members in order, a millisecond each way; what is under way when a link goes down is
 // lost.
-class Network {
+class TransferNetwork {
  public:
   using Deliver = std::function<void(ReplicaId from, SnapshotMessage message)>;
 
-  explicit Network(VirtualLoop& loop) : loop_(loop) {}
+  explicit TransferNetwork(VirtualLoop& loop) : loop_(loop) {}
   void Join(ReplicaId member, Deliver deliver) { members_[member] = std::move(deliver); }
   void Send(ReplicaId from, ReplicaId to, const SnapshotMessage& message) {
     if (down.contains({from, to})) return;
@@ -72,7 +72,7 @@ class Network {
 
 class Leader final : public SnapshotSenderHost {
  public:
-  Leader(ReplicaId self, Network& network, VirtualLoop& loop, SnapshotSenderOptions options, Rows rows)
+  Leader(ReplicaId self, TransferNetwork& network, VirtualLoop& loop, SnapshotSenderOptions options, Rows rows)
       : self_(self), network_(network), loop_(loop), rows_(std::move(rows)), sender(options, loop, loop, *this) {
     network.Join(self, [this](ReplicaId from, const SnapshotMessage& message) {
       if (std::holds_alternative<SnapshotWanted>(message)) sender.OnWanted(from, kBallot);
@@ -101,7 +101,7 @@ class Leader final : public SnapshotSenderHost {
 
  private:
   const ReplicaId self_;
-  Network& network_;
+  TransferNetwork& network_;
   VirtualLoop& loop_;
   const Rows rows_;
 
@@ -116,7 +116,7 @@ class Leader final : public SnapshotSenderHost {
 
 class Follower final : public SnapshotReceiverHost {
  public:
-  Follower(ReplicaId self, Network& network, VirtualLoop& loop)
+  Follower(ReplicaId self, TransferNetwork& network, VirtualLoop& loop)
       : disk(loop, self.value), self_(self), network_(network), receiver(Options(), Prepared(disk), loop, loop, *this) {
     network.Join(self, [this](ReplicaId from, const SnapshotMessage& message) {
       if (const auto* m = std::get_if<SnapshotOffer>(&message)) receiver.OnMessage(from, *m);
@@ -164,7 +164,7 @@ class Follower final : public SnapshotReceiverHost {
 
  private:
   const ReplicaId self_;
-  Network& network_;
+  TransferNetwork& network_;
 
  public:
   SnapshotReceiver receiver;
@@ -182,7 +182,7 @@ class SnapshotTransferTest : public ::testing::Test {
   }
 
   VirtualLoop loop_;
-  Network network_{loop_};
+  TransferNetwork network_{loop_};
   const Rows rows_ = MakeRows(12'000, 1000);  // about 12 MB
   Follower follower_{ReplicaId(2), network_, loop_};
   Follower third_{ReplicaId(3), network_, loop_};

@@ -5,7 +5,7 @@
 namespace quorate::sim {
 namespace {
 
-CollectionHistory Good() {
+CollectionHistory Consistent() {
   CollectionHistory history;
   history.addings = {{"a", 1, 3}, {"b", 2, 6}, {"c", 4, kNever}, {"d", 7, 9, true}};
   history.lookings = {{4, 5, {"a"}}, {7, 8, {"a", "b"}}, {10, 11, {"a", "b", "c"}}};
@@ -17,22 +17,22 @@ bool Wrong(const CollectionHistory& history, bool ordered = true) {
 }
 
 TEST(Collections, AGoodHistoryPasses) {
-  EXPECT_FALSE(Wrong(Good()));
-  EXPECT_FALSE(Wrong(Good(), false));
+  EXPECT_FALSE(Wrong(Consistent()));
+  EXPECT_FALSE(Wrong(Consistent(), false));
 }
 
 TEST(Collections, AnAcknowledgedElementThatIsMissingIsFound) {
-  CollectionHistory history = Good();
+  CollectionHistory history = Consistent();
   history.lookings[2].elements = {"a", "c"};
   EXPECT_TRUE(Wrong(history, false));
-  history = Good();
+  history = Consistent();
   history.lookings[0].elements.clear();
   EXPECT_TRUE(Wrong(history));
 }
 
 TEST(Collections, AnElementTwiceOrFromNowhereOrRefusedIsFound) {
   for (const char* element : {"a", "x", "d"}) {
-    CollectionHistory history = Good();
+    CollectionHistory history = Consistent();
     history.lookings[2].elements.emplace_back(element);
     EXPECT_TRUE(Wrong(history)) << element;
     EXPECT_TRUE(Wrong(history, false)) << element;
@@ -40,14 +40,14 @@ TEST(Collections, AnElementTwiceOrFromNowhereOrRefusedIsFound) {
 }
 
 TEST(Collections, AReadThatSeesLessThanAnEarlierOneIsFound) {
-  CollectionHistory history = Good();
+  CollectionHistory history = Consistent();
   history.lookings.push_back({12, 13, {"a", "b"}});
   EXPECT_TRUE(Wrong(history));
   EXPECT_TRUE(Wrong(history, false));
 }
 
 TEST(Collections, TwoOrdersOfAListAreFoundAndNoneOfASet) {
-  CollectionHistory history = Good();
+  CollectionHistory history = Consistent();
   history.lookings.push_back({10, 12, {"b", "a", "c"}});
   EXPECT_TRUE(Wrong(history));
   EXPECT_FALSE(Wrong(history, false));

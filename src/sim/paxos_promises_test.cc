@@ -26,8 +26,8 @@ Bytes Frame(std::uint64_t round, Body body) {
   return replica::EncodePeerMessage(GroupId(1), replica::CoreMessage{consensus::paxos::EncodeMessage(message)});
 }
 
-Phase1b Report(std::uint64_t from, std::uint64_t chosen, const std::vector<std::uint64_t>& slots,
-               std::uint64_t next = 0) {
+Phase1b Reported(std::uint64_t from, std::uint64_t chosen, const std::vector<std::uint64_t>& slots,
+                 std::uint64_t next = 0) {
   Phase1b page{LogIndex(from), LogIndex(chosen), LogIndex(next), {}};
   for (const std::uint64_t slot : slots) {
     consensus::Entry entry;
@@ -44,11 +44,11 @@ RecoveredCore Recovered(std::uint64_t round) {
 
 TEST(PaxosPromises, ALateAnswerOfALowerBallotIsNone) {
   PaxosPromises promises;
-  EXPECT_FALSE(promises.OnSent(kOne, Frame(3, Report(1, 1, {3}))));
+  EXPECT_FALSE(promises.OnSent(kOne, Frame(3, Reported(1, 1, {3}))));
   EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Phase2b{{{LogIndex(3), LogIndex(3)}}, LogIndex(1)})));
-  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Report(1, 1, {}))));
+  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Reported(1, 1, {}))));
   EXPECT_TRUE(promises.OnStart(kOne, Recovered(2)));
-  EXPECT_TRUE(promises.OnSent(kOne, Frame(4, Report(1, 1, {}))));
+  EXPECT_TRUE(promises.OnSent(kOne, Frame(4, Reported(1, 1, {}))));
 }
 
 TEST(PaxosPromises, AProposerHasPromisedItsOwnBallot) {
@@ -63,12 +63,12 @@ TEST(PaxosPromises, AProposerHasPromisedItsOwnBallot) {
 TEST(PaxosPromises, WhatWasAcceptedIsReported) {
   PaxosPromises promises;
   EXPECT_FALSE(promises.OnSent(kOne, Frame(1, Phase2b{{{LogIndex(5), LogIndex(5)}}, LogIndex(3)})));
-  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Report(1, 1, {2, 3, 5}))));
-  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Report(2, 0, {2}, 3))));  // a page
-  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Report(3, 0, {3, 5}))));  // the next
-  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Report(1, 5, {}))));      // all are chosen
-  EXPECT_TRUE(promises.OnSent(kOne, Frame(3, Report(1, 1, {2, 5}))));
-  EXPECT_TRUE(promises.OnSent(kOne, Frame(4, Report(1, 3, {}))));
+  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Reported(1, 1, {2, 3, 5}))));
+  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Reported(2, 0, {2}, 3))));  // a page
+  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Reported(3, 0, {3, 5}))));  // the next
+  EXPECT_FALSE(promises.OnSent(kOne, Frame(2, Reported(1, 5, {}))));      // all are chosen
+  EXPECT_TRUE(promises.OnSent(kOne, Frame(3, Reported(1, 1, {2, 5}))));
+  EXPECT_TRUE(promises.OnSent(kOne, Frame(4, Reported(1, 3, {}))));
 }
 
 TEST(PaxosPromises, AnAnswerToAHeartbeatIsAnAcceptanceToo) {
@@ -76,7 +76,7 @@ TEST(PaxosPromises, AnAnswerToAHeartbeatIsAnAcceptanceToo) {
   HeartbeatReply reply;
   reply.held = reply.match = LogIndex(2);
   EXPECT_FALSE(promises.OnSent(kOne, Frame(1, reply)));
-  EXPECT_TRUE(promises.OnSent(kOne, Frame(1, Report(1, 1, {}))));
+  EXPECT_TRUE(promises.OnSent(kOne, Frame(1, Reported(1, 1, {}))));
 }
 
 }  // namespace

@@ -10,7 +10,7 @@ namespace {
 constexpr ReplicaId kOne{1}, kTwo{2}, kThree{3}, kFour{4};
 const consensus::Membership kMembers{{kOne, kTwo, kThree}, {}, {}};
 
-consensus::Entry MakeEntry(std::uint64_t index, const std::string& payload) {
+consensus::Entry EntryToStore(std::uint64_t index, const std::string& payload) {
   consensus::Entry entry;
   entry.index = LogIndex(index);
   entry.kind = consensus::EntryKind::kCommand;
@@ -20,9 +20,9 @@ consensus::Entry MakeEntry(std::uint64_t index, const std::string& payload) {
 
 TEST(StoredEntries, WhatIsDecidedIsOnTheDisksOfAMajority) {
   StoredEntries stored(VoterChange::kJoint, 0);
-  const consensus::Entry entry = MakeEntry(1, "a");
+  const consensus::Entry entry = EntryToStore(1, "a");
   stored.OnDurable(kOne, {consensus::PutEntry{entry}});
-  stored.OnDurable(kTwo, {consensus::PutEntry{MakeEntry(1, "b")}});
+  stored.OnDurable(kTwo, {consensus::PutEntry{EntryToStore(1, "b")}});
   stored.OnDurable(kFour, {consensus::PutEntry{entry}});  // no voter
   EXPECT_TRUE(stored.OnDecided(entry, kMembers));
   stored.OnDurable(kTwo, {consensus::TruncateAfter{LogIndex(0)}, consensus::PutEntry{entry}});
@@ -33,19 +33,19 @@ TEST(StoredEntries, AStartKnowsWhatItRecoveredAndASnapshotCoversTheRest) {
   StoredEntries stored(VoterChange::kJoint, 0);
   consensus::Recovered recovered;
   recovered.snapshot.last = LogIndex(4);
-  recovered.log = {MakeEntry(5, "a")};
+  recovered.log = {EntryToStore(5, "a")};
   stored.OnRecovered(kOne, recovered);
   consensus::SnapshotMeta meta;
   meta.last = LogIndex(5);
   stored.OnDurable(kTwo, {consensus::InstallSnapshot{meta}});
-  EXPECT_FALSE(stored.OnDecided(MakeEntry(5, "a"), kMembers));
-  EXPECT_TRUE(stored.OnDecided(MakeEntry(5, "b"), kMembers));
-  EXPECT_TRUE(stored.OnDecided(MakeEntry(6, "c"), kMembers));
+  EXPECT_FALSE(stored.OnDecided(EntryToStore(5, "a"), kMembers));
+  EXPECT_TRUE(stored.OnDecided(EntryToStore(5, "b"), kMembers));
+  EXPECT_TRUE(stored.OnDecided(EntryToStore(6, "c"), kMembers));
 }
 
 TEST(StoredEntries, FlexibleQuorumsAreSmallerAndPaxosMayStillUseTheFormerMembers) {
   const consensus::Membership changing{{kThree, kFour}, {kOne, kTwo}, {}};
-  const consensus::Entry entry = MakeEntry(1, "a");
+  const consensus::Entry entry = EntryToStore(1, "a");
   StoredEntries flexible(VoterChange::kAlphaWindow, 1);
   StoredEntries majority(VoterChange::kAlphaWindow, 0);
   StoredEntries joint(VoterChange::kJoint, 0);

@@ -15,6 +15,7 @@
 
 #include "cli/bench/load.h"
 #include "cli/bench/read_back.h"
+#include "cli/bench/seconds.h"
 #include "cli/bench/server_link.h"
 #include "cli/json.h"
 #include "net/reactor.h"
@@ -28,10 +29,6 @@ using net::Reactor;
 
 constexpr int kConnsPerEndpoint = 4;
 constexpr std::uint64_t kShortestSleepNs = 50'000;
-
-std::uint64_t Nanoseconds(double seconds) {
-  return static_cast<std::uint64_t>(seconds * 1e9);
-}
 
 // Names of keys are unique to the run, so that one is never written twice.
 std::string RunName() {

@@ -11,6 +11,7 @@
 #include "cli/bench/call_pump.h"
 #include "cli/bench/latency_histogram.h"
 #include "cli/bench/load.h"
+#include "cli/bench/seconds.h"
 #include "cli/bench/stamp.h"
 #include "net/reactor.h"
 
@@ -21,10 +22,6 @@ using net::Reactor;
 
 constexpr std::size_t kOpeningAtOnce = 256;  // connections on their way: a listener's queue is finite
 constexpr std::uint64_t kPaceNs = 1'000'000;
-
-std::uint64_t Nanoseconds(double seconds) {
-  return static_cast<std::uint64_t>(seconds * 1e9);
-}
 
 class FanOutRun {
  public:

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "cli/bench/latency_histogram.h"
+#include "cli/bench/seconds.h"
 #include "cli/bench/server_link.h"
 #include "net/reactor.h"
 
@@ -22,10 +23,6 @@ constexpr std::uint64_t kPauseAfterErrorNs = 10'000'000;
 constexpr std::uint64_t kConnectTimeoutNs = 2'000'000'000;
 constexpr std::uint64_t kPatienceNs = 60'000'000'000;  // without a single new key, before the load begins
 constexpr std::uint64_t kReachNs = 5'000'000'000;      // for the first member to be reached
-
-std::uint64_t Nanoseconds(double seconds) {
-  return static_cast<std::uint64_t>(seconds * 1e9);
-}
 
 // SplitMix64: which keys are used need not surprise anybody, only spread.
 std::uint64_t NextRandom(std::uint64_t* state) {

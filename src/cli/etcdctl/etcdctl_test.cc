@@ -22,7 +22,7 @@ std::vector<Flag> SomeFlags() {
           {"write-out", Kind::kText, "simple", "", 'w'}};
 }
 
-std::string Refusal(const Words& words) {
+std::string WhyRefused(const Words& words) {
   Flags flags(SomeFlags());
   Words arguments;
   return flags.Parse(words, &arguments).message();
@@ -44,13 +44,13 @@ TEST(EtcdctlFlagsTest, StandAnywhereBeforeTwoDashes) {
 }
 
 TEST(EtcdctlFlagsTest, AreRefusedInPflagsWords) {
-  EXPECT_EQ(Refusal({"--no"}), "unknown flag: --no");
-  EXPECT_EQ(Refusal({"-lz"}), "unknown shorthand flag: 'z' in -z");
-  EXPECT_EQ(Refusal({"--rev"}), "flag needs an argument: --rev");
-  EXPECT_EQ(Refusal({"-w"}), "flag needs an argument: 'w' in -w");
-  EXPECT_EQ(Refusal({"-l=maybe"}), R"(invalid argument "maybe" for "-l, --listen" flag: strconv.ParseBool: parsing )"
-                                   R"("maybe": invalid syntax)");
-  EXPECT_EQ(Refusal({"--=x"}), "bad flag syntax: --=x");
+  EXPECT_EQ(WhyRefused({"--no"}), "unknown flag: --no");
+  EXPECT_EQ(WhyRefused({"-lz"}), "unknown shorthand flag: 'z' in -z");
+  EXPECT_EQ(WhyRefused({"--rev"}), "flag needs an argument: --rev");
+  EXPECT_EQ(WhyRefused({"-w"}), "flag needs an argument: 'w' in -w");
+  EXPECT_EQ(WhyRefused({"-l=maybe"}), R"(invalid argument "maybe" for "-l, --listen" flag: strconv.ParseBool: parsing )"
+                                      R"("maybe": invalid syntax)");
+  EXPECT_EQ(WhyRefused({"--=x"}), "bad flag syntax: --=x");
 }
 
 TEST(EtcdctlTextTest, NumbersAndTimesAreGos) {
