@@ -6,7 +6,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(QUORATE_OTHER_PROTOCOLS paxos zab)
 
 # These have all their clients on edges, whatever the machine; `make test-full` runs every suite so besides.
-set(QUORATE_ON_EDGES process.kill.paxos process.catch_up.paxos process.set_back.paxos process.snapshot.zab compat.grpc.zab compat.kube.zab)
+set(QUORATE_ON_EDGES process.kill.paxos process.catch_up.paxos process.set_back.paxos process.snapshot compat.grpc.zab compat.kube.zab)
 
 function(quorate_labelled_test name label protocol)
   add_test(NAME ${name} COMMAND ${ARGN})
@@ -42,15 +42,15 @@ quorate_protocol_test(process.damage zab process/damage_test.py)
 quorate_protocol_test(process.damage_matrix raft process/damage_matrix_test.py)
 quorate_process_test(formats.golden formats/golden_test.py)
 quorate_protocol_test(process.garbage zab process/garbage_test.py)
-quorate_protocol_test(process.membership zab process/membership_test.py)
+quorate_protocol_test(process.membership raft process/membership_test.py)
 quorate_protocol_test(process.catch_up paxos process/catch_up_test.py)
 quorate_protocol_test(process.set_back paxos process/set_back_test.py)
 quorate_protocol_test(process.mend raft process/mend_test.py)
 quorate_process_test(process.backups process/backups_test.py)
 quorate_protocol_test(process.upgrade raft process/upgrade_test.py)
 quorate_labelled_test(process.snapshot_rate matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/process/snapshot_rate_test.py)
-quorate_protocol_test(process.snapshot zab process/snapshot_test.py)
-quorate_protocol_test(process.full_disk paxos process/full_disk_test.py)
+quorate_protocol_test(process.snapshot raft process/snapshot_test.py)
+quorate_protocol_test(process.full_disk raft process/full_disk_test.py)
 quorate_process_test(process.disk_faults process/disk_faults_test.py a_start_serves_everything_or_ends_with_the_error)
 quorate_labelled_test(process.disk_faults_load matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/process/disk_faults_test.py
                       under_load_it_goes_on_when_it_is_over_or_ends_and_says_so)
@@ -108,7 +108,7 @@ quorate_protocol_test(compat.gateway raft compat/gateway_test.py)
 if(TARGET grpc_api)
   quorate_protocol_test(compat.grpc zab compat/grpc_api_test.py --binary $<TARGET_FILE:grpc_api>)
 endif()
-quorate_protocol_test(compat.failover paxos compat/failover_test.py)
+quorate_protocol_test(compat.failover raft compat/failover_test.py)
 
 # `quorate` typed as etcdctl is, and Kubernetes' requests (with Debian's Python, which has gRPC; skipped where it has not).
 quorate_process_test(compat.cli compat/cli_test.py)
@@ -125,3 +125,6 @@ quorate_protocol_test(compat.npm "" compat/npm/npm_test.py)
 foreach(name compat.kube compat.kube.paxos compat.kube.zab compat.npm compat.npm.paxos compat.npm.zab)
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
 endforeach()
+
+# The longest begin first, so that none is left to run alone.
+set_tests_properties(compat.etcdctl process.membership process.tls process.kill process.kill.paxos process.damage_matrix transactions PROPERTIES COST 100)
