@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "coord/auth/records.h"
+#include "coord/consul/restore.h"
 #include "coord/time/cluster_time.h"
 #include "etcd/stored_auth.pb.h"
 #include "etcd/stored_lease.pb.h"
@@ -49,6 +50,13 @@ std::string EncodeRole(const std::string& name, const coord::RoleRecord& permiss
     out->set_range_end(permission.end);
   }
   return role.SerializeAsString();
+}
+
+void AddNumbered(std::string_view key, std::string_view value, Bucket* bucket) {
+  Writer both;
+  both.PutBytes(key);
+  both.PutRaw(value);
+  bucket->emplace(Ordered(bucket->size()), std::move(both).Take());
 }
 
 }  // namespace
@@ -150,14 +158,12 @@ bool SmallBuckets::AddRow(const replica::SnapshotRow& row) {
     case Table::kLock:
       buckets_[std::string(kLockBucket)][row.key] = value;
       return true;
-    case Table::kZnode: {
-      Writer both;
-      both.PutBytes(row.key);
-      both.PutRaw(value);
-      Bucket& znodes = buckets_[std::string(kZnodeBucket)];
-      znodes.emplace(Ordered(znodes.size()), std::move(both).Take());
+    case Table::kZnode:
+      AddNumbered(row.key, value, &buckets_[std::string(kZnodeBucket)]);
       return true;
-    }
+    case Table::kConsul:
+      consul_.push_back(row);
+      return true;
     case Table::kTime:
       return AddTime(row.key, value);
     case Table::kUser:
@@ -176,6 +182,10 @@ Status SmallBuckets::Add(const replica::SnapshotRow& row) {
 std::map<std::string, Bucket> SmallBuckets::Take() {
   for (const auto& [id, session] : sessions_) {
     buckets_[std::string(kLeaseBucket)][id] = EncodeLease(id, session, now_ns_);
+  }
+  for (const replica::SnapshotRow& row : consul_) {
+    AddNumbered(row.key, coord::consul::RowFromTimeZero(row.key, row.value.view(), now_ns_),
+                &buckets_[std::string(kConsulBucket)]);
   }
   Bucket& meta = buckets_[std::string(kMetaBucket)];
   meta[std::string(kConsistentIndex)] = Ordered(applied_.value);

@@ -34,7 +34,8 @@ inline constexpr std::string_view kAuthBucket = "auth";
 inline constexpr std::string_view kUserBucket = "authUsers";
 inline constexpr std::string_view kRoleBucket = "authRoles";
 inline constexpr std::string_view kLockBucket = "quorateLocks";
-inline constexpr std::string_view kZnodeBucket = "quorateZnodes";  // by number: paths may be longer than keys there
+inline constexpr std::string_view kZnodeBucket = "quorateZnodes";   // by number: paths may be longer than keys there
+inline constexpr std::string_view kConsulBucket = "quorateConsul";  // the same
 
 inline constexpr std::string_view kConsistentIndex = "consistent_index";
 inline constexpr std::string_view kScheduledCompaction = "scheduledCompactRev";
@@ -81,6 +82,7 @@ class SmallBuckets {
   Revision compacted_wholly_ = 0;  // as the records are
   std::uint64_t now_ns_ = 0;       // cluster time
   std::vector<std::pair<std::string, coord::SessionRecord>> sessions_;
+  std::vector<replica::SnapshotRow> consul_;  // until the time is known
   std::map<std::string, Bucket> buckets_;
 };
 

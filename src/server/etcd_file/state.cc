@@ -64,6 +64,7 @@ Result<std::shared_ptr<EtcdState>> EtcdState::Open(const std::string& path) {
   RETURN_IF_ERROR(state->ReadKeys());
   RETURN_IF_ERROR(state->ReadLocks());
   RETURN_IF_ERROR(state->ReadZnodes());
+  RETURN_IF_ERROR(state->ReadConsul());
   for (const auto& [place, value] : state->small_) {
     state->header_.state_hash += store::RecordHash(static_cast<Table>(place.first), place.second, value);
   }
@@ -178,6 +179,17 @@ Status EtcdState::ReadLocks() {
     } else if (!is(coord::LockRow::kTicket) && !is(coord::LockRow::kCalls)) {
       Put(Number(Table::kLock), std::string(key), std::string(value));
     }
+    return Status::Ok();
+  });
+}
+
+Status EtcdState::ReadConsul() {
+  return file_->Walk(kConsulBucket, [&](std::string_view, std::string_view both) {
+    Reader in(both);
+    const std::string key(in.GetBytes());
+    if (key.empty()) return Status::DataLoss("a row of Consul's port in etcd's file is damaged");
+    NeedLevel(coord::kConsulLevel);
+    Put(Number(Table::kConsul), key, std::string(in.rest()));
     return Status::Ok();
   });
 }

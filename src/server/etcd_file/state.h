@@ -41,6 +41,7 @@ class EtcdState {
   Status ReadKeys();
   Status ReadLocks();
   Status ReadZnodes();
+  Status ReadConsul();
   void NeedLevel(std::uint32_t level);
   Status WalkRecords(const std::function<Status(std::string key, Bytes record)>& visit);
   Status WalkTable(std::uint8_t table, const Visit& visit);

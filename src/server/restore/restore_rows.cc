@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "coord/consul/restore.h"
 #include "coord/lock/rows.h"
 #include "coord/time/cluster_time.h"
 #include "store/engine.h"
@@ -51,6 +52,17 @@ void RestoreRows::InsertTokenBound(std::vector<SnapshotRow>* out) {
   hash_change_ += HashOf(out->back());
 }
 
+void RestoreRows::LiftConsul(SnapshotRow row, std::vector<SnapshotRow>* out) {
+  if (!std::exchange(has_consul_, true)) {
+    out->push_back({row.table, std::string(coord::consul::kFloorKey), Bytes(coord::consul::FloorRow(revision_))});
+    hash_change_ += HashOf(out->back());
+  }
+  hash_change_ -= HashOf(row);
+  if (row.key == coord::consul::kFloorKey) return;
+  row.value = Bytes(coord::consul::LiftedRow(row.key, row.value.view(), revision_));
+  hash_change_ += HashOf(out->emplace_back(std::move(row)));
+}
+
 std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
   std::vector<SnapshotRow> out;
   out.reserve(rows.size() + 1);
@@ -67,7 +79,11 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
       hash_change_ -= HashOf(row);
       continue;
     }
-    out.push_back(std::move(row));
+    if (compacted_ && IsOf(row, Table::kConsul)) {
+      LiftConsul(std::move(row), &out);
+    } else {
+      out.push_back(std::move(row));
+    }
   }
   return out;
 }

@@ -31,11 +31,13 @@ class RestoreRows {
  private:
   void InsertCompaction(std::vector<replica::SnapshotRow>* out);
   void InsertTokenBound(std::vector<replica::SnapshotRow>* out);
+  void LiftConsul(replica::SnapshotRow row, std::vector<replica::SnapshotRow>* out);
 
   const Revision revision_;
   const bool compacted_;
   bool has_locks_ = false;
   bool inserted_ = false;
+  bool has_consul_ = false;
   std::uint64_t hash_change_ = 0;
 };
 
