@@ -103,7 +103,8 @@ void ReadByKind(CLI::App& app) {
   const bool serves = IsServe(app);  // server::Validate reads its texts, those of --config among them
   for (CLI::Option* option : app.get_options()) {
     const std::optional<FlagKind> kind = KindOf(*option);
-    if (kind) ReadByKind(*option, serves && !option->check_lname("zookeeper") ? FlagKind::kText : *kind);
+    const bool pairs = option->check_lname("zookeeper") || option->check_lname("consul") || option->check_lname("dns");
+    if (kind) ReadByKind(*option, serves && !pairs ? FlagKind::kText : *kind);
   }
   for (CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) ReadByKind(*command);
 }

@@ -157,7 +157,8 @@ Result<std::string> CheckSettings(const Settings& settings) {
     const std::string value = given ? settings.flags.*spec.field : Standard(spec, *config);
     if (value.empty()) continue;
     BeginGroup(spec, &group, &out);
-    std::string line = Assignment(spec, spec.name == "zookeeper" ? server::zookeeper::WithoutSecrets(value) : value);
+    const bool pairs = spec.value == "KEY=VALUE,...";
+    std::string line = Assignment(spec, pairs ? server::zookeeper::WithoutSecrets(value) : value);
     line.resize(std::max(line.size() + 1, kOriginColumn), ' ');
     out += line + "# " + (given ? origin->second : "default") + "\n";
   }

@@ -26,6 +26,7 @@
 #include "net/reactor.h"
 #include "replica/snapshot_directory.h"
 #include "server/config/secrets.h"
+#include "server/consul/port.h"
 #include "server/databases/drivers.h"
 #include "server/databases/recovery_report.h"
 #include "server/directory/data_directory.h"
@@ -118,7 +119,7 @@ class Node {
     RETURN_IF_ERROR(OpenTransport());
     early_port_.reset();
     net::ServerLimits limits = LimitsFor(config_.max_request_bytes);
-    limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors();
+    limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
     limits.connections_kept = config_.home_connections;
     limits.max_streams_per_connection = config_.max_streams;
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
@@ -166,6 +167,7 @@ class Node {
     if (admin_listener_) admin_listener_->Close();
     if (probe_listener_) probe_listener_->Close();
     zookeeper_.reset();
+    consul_.reset();
     drivers_.reset();
     host_->Close();
     return log_->Close();
@@ -325,6 +327,7 @@ class Node {
     const auto peer = peers.find(member);
     const std::uint32_t said = peer == peers.end() ? 0 : peer->second.feature_level;
     const bool founding = machine().feature_level() == coord::kFeatureLevelMin && !directory_->peers().contains(member);
+    if (said == 0 && founding && consul::Port::IsWanted(config_)) return coord::kConsulLevel;
     return said == 0 && founding && config_.zookeeper ? coord::kZnodesLevel : said;
   }
 
@@ -416,6 +419,7 @@ class Node {
     FollowMembers();
     OpenFronts();
     RETURN_IF_ERROR(OpenZooKeeper());
+    RETURN_IF_ERROR(OpenConsul());
     spaces_->fleet().site().router.Start(pulse_->listener());
     if (config_.databases.empty()) return Status::Ok();
     drivers_.emplace(*frontend_, reactor_);
@@ -535,6 +539,21 @@ class Node {
     return Status::Ok();
   }
 
+  // The same of what is left: each blocked query has a connection.
+  std::size_t ConsulDescriptors() const {
+    return consul::Port::IsWanted(config_) ? (descriptors_.client_connections - ZooKeeperDescriptors()) * 3 / 4 : 0;
+  }
+
+  Status OpenConsul() {
+    if (!consul::Port::IsWanted(config_)) return Status::Ok();
+    Result<std::unique_ptr<consul::Port>> port =
+        consul::Port::Open({config_, *host_, *metered_, reactor_, executor_, clock_, random_, ConsulDescriptors(),
+                            [this] { return Linked(); }});
+    if (!port.ok()) return port.status();
+    consul_ = *std::move(port);
+    return Status::Ok();
+  }
+
   void TakePulse() {
     pulse_.emplace(health::Pulse::Sources{
         config_, host_->group(), host_->backend(), *transport_, links(), *memory_, *disk_, clock_, *reactors_, meter_,
@@ -557,7 +576,7 @@ class Node {
             *recovery_,
             *reactors_,
             [this] { return pulse_->Own(); },
-            [this] { return zookeeper_ ? zookeeper_->Metrics() : std::string(); }};
+            [this] { return (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : ""); }};
   }
 
   // Who the others are, and how they are.
@@ -660,6 +679,7 @@ class Node {
   std::unique_ptr<net::Listener> admin_listener_;
   std::unique_ptr<net::Listener> probe_listener_;
   std::unique_ptr<zookeeper::Port> zookeeper_;
+  std::unique_ptr<consul::Port> consul_;
   std::optional<Reactors> reactors_;  // last: its threads end before anything else does
 };
 

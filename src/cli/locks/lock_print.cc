@@ -12,6 +12,7 @@
 #include "cli/lease_id.h"
 #include "cli/output.h"
 #include "cli/table.h"
+#include "coord/consul/locks.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::cli {
@@ -91,6 +92,7 @@ std::map<std::string, std::vector<LockEdge>> ByActor(const v1::ListLocksResponse
   for (const bool holding : {true, false}) {
     for (const v1::Lock& lock : list.locks()) {
       for (const v1::Ticket& ticket : holding ? lock.holders() : lock.waiters()) {
+        if (ticket.ticket() == 0) continue;  // of Consul's port, where nobody queues
         actors[ticket.thread() != 0 ? "thread " + Hex(ticket.thread()) : "session " + LeaseHex(ticket.session())]
             .push_back({&lock, &ticket});
       }
@@ -112,6 +114,8 @@ std::string EdgeText(const LockEdge& edge) {
 }  // namespace
 
 std::string GuardText(const std::string& prefix) {
+  if (prefix.starts_with(coord::consul::kGuardPrefix))
+    return "consul:" + prefix.substr(coord::consul::kGuardPrefix.size());
   const std::string path = GuardedZnode(prefix);
   return path.empty() ? prefix : "znode:" + path;
 }
@@ -122,10 +126,11 @@ void PrintLocks(const v1::ListLocksResponse& list, bool json) {
   for (const v1::Lock& lock : list.locks()) {
     const bool held = !lock.holders().empty();
     const v1::Ticket& first = held ? lock.holders(0) : v1::Ticket::default_instance();
+    const bool own = first.token() != 0;  // a key that a session of Consul's holds has neither token nor age
     table.Add({Printable(lock.name()), held ? ModeText(first) : "free", std::to_string(lock.holder_count()),
-               std::to_string(lock.waiter_count()), held ? std::to_string(first.token()) : "-",
-               held ? TimeSpan(first.age_ms()) : "-", held ? TimeSpan(first.ttl_left_ms()) : "-", GuardsText(lock),
-               Person(first.owner(), first.user())});
+               std::to_string(lock.waiter_count()), own ? std::to_string(first.token()) : "-",
+               own ? TimeSpan(first.age_ms()) : "-", own || first.ttl_ms() != 0 ? TimeSpan(first.ttl_left_ms()) : "-",
+               GuardsText(lock), Person(first.owner(), first.user())});
   }
   std::fputs(table.Text().c_str(), stdout);
 }

@@ -16,6 +16,7 @@
 #include "cli/locks/lock_print.h"
 #include "cli/locks/run.h"
 #include "cli/output.h"
+#include "coord/consul/locks.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::cli {
@@ -37,6 +38,7 @@ struct LocksArguments : ConnectionArguments, LockWish {
   bool incidents = false;
   bool dot = false;
   bool znode = false;  // the prefix is a path
+  bool consul = false;
   bool to_write = false;
 };
 
@@ -120,6 +122,7 @@ int SetGuard(const LocksArguments& arguments, bool on) {
   v1::GuardRequest request;
   request.set_name(arguments.name);
   request.set_prefix(arguments.znode ? coord::GuardedKeyOf(arguments.prefix) : arguments.prefix);
+  if (arguments.consul) request.set_prefix(std::string(coord::consul::kGuardPrefix) + arguments.prefix);
   request.set_who(arguments.who);
   request.set_why(arguments.why);
   const std::string_view path = on ? client::path::kLocksGuard : client::path::kLocksUnguard;
@@ -284,6 +287,7 @@ void AddOperatorsCommands(const LocksCommands& to) {
   for (CLI::App* const command : {guard, unguard}) {
     command->add_option("PREFIX", all.prefix, "of the keys")->required();
     command->add_flag("--znode", all.znode, "PREFIX is a path: that znode and all below it");
+    command->add_flag("--consul", all.consul, "PREFIX is one of the keys on Consul's port")->excludes("--znode");
   }
   CLI::App* const force = to.AddNamed("break", "Take a lock from its holders; recorded.", BreakHolders);
   force->add_option("--ticket", all.ticket, "this holder or waiter alone, as show names it")

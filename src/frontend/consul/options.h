@@ -15,6 +15,7 @@ using namespace coord::consul;  // this folder is about nothing else
 
 inline constexpr char kConsulVersion[] = "1.8.7";  // whose answers these are
 inline constexpr std::uint64_t kBodyBytesMax = 16 << 20;
+inline constexpr std::size_t kNameBytesMax = 1'024;  // names and ids are copied into many records
 
 struct AclOptions {
   bool enabled = false;
@@ -34,6 +35,7 @@ struct Options {
   std::uint64_t txn_bytes_max = 512 << 10;
   std::uint64_t txn_operations_max = 128;
   AclOptions acl;
+  bool removes_members = false;  // by /v1/operator; not those of a space
 };
 
 }  // namespace quorate::frontend::consul

@@ -10,6 +10,10 @@
 
 namespace quorate::frontend::consul {
 
+std::string ParseName(Value json);
+std::vector<Value> ChecksIn(Value registration);
+void RefuseMesh(Value service);
+
 Entry ParseEntry(Value json);
 Session ParseSession(Value json);  // no defaults
 Node ParseNode(Value json);
@@ -30,6 +34,10 @@ struct Registration {
 };
 Result<Registration> ParseAgentService(std::string_view body);
 Result<Check> ParseAgentCheck(std::string_view body);
+
+// As the catalogue takes them: defaults filled in, and checked.
+Status CompleteNode(const Options& options, Node* node);
+Status CompleteService(Service* service);
 
 // Empty, or what is wrong in Consul's words.
 std::string FaultOfMeta(const Pairs& meta);

@@ -40,6 +40,11 @@ class Rights {
   bool WritesTree(std::string_view prefix) const;
   bool Sees(const Instance& instance) const;
   bool Sees(const Check& check) const;
+  bool SeesAlone(const Check& check) const;  // that of a service without its node
+  // It, and whatever it would take the place of.
+  bool Changes(const Store& store, const Node& node) const;
+  bool Changes(const Store& store, const Service& service) const;
+  bool Changes(const Store& store, const Check& check) const;
 
  private:
   using Levels = std::map<std::string, Level, std::less<>>;

@@ -11,6 +11,7 @@
 #include "base/quantities.h"
 #include "frontend/json/writer.h"
 #include "server/config/compaction_flags.h"
+#include "server/consul/settings.h"
 #include "server/zookeeper/ensemble/zoo_cfg.h"
 #include "server/zookeeper/settings.h"
 
@@ -214,10 +215,18 @@ Status SetZooKeeper(const ServeFlags& flags, zookeeper::Properties properties, S
   return Status::Ok();
 }
 
+Status SetConsul(const ServeFlags& flags, ServeConfig* config) {
+  Result<std::vector<ClientAddress>> listen =
+      ParseClientUrls("listen-consul", flags.listen_consul, config->etcd_tls, true);
+  if (!listen.ok()) return listen.status();
+  Result<consul::Settings> settings = consul::ReadSettings(flags, *std::move(listen));
+  if (!settings.ok()) return settings.status();
+  config->consul = std::make_shared<const consul::Settings>(*std::move(settings));
+  return Status::Ok();
+}
+
 Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
-  if (!flags.listen_consul.empty()) {
-    return FlagError("listen-consul", "this build has no Consul port; leave the flag out");
-  }
+  RETURN_IF_ERROR(SetConsul(flags, config));
   const bool none_named = flags.listen_etcd.empty() && flags.listen_admin.empty() && flags.zoo_cfg.empty();
   const bool mixed = flags.listen_etcd.find("https://") != std::string::npos;
   Result<std::vector<ClientAddress>> etcd =
@@ -539,6 +548,10 @@ std::string DescribePorts(const ServeConfig& config) {
   if (config.zookeeper) {
     for (const HostPort& address : config.zookeeper->listen) open += ", ZooKeeper on " + address.ToString();
     if (const auto& at = config.zookeeper->access.listen_secure) open += ", ZooKeeper with TLS on " + at->ToString();
+  }
+  if (config.consul) {
+    for (const ClientAddress& address : config.consul->listen) open += ", Consul on " + address.at.ToString();
+    for (const HostPort& address : config.consul->listen_dns) open += ", DNS on " + address.ToString();
   }
   if (config.listen_etcd.empty()) shut += closed("port for clients", "listen-etcd", kDefaultEtcd);
   config.listen_admin.port != 0 ? open += ", admin on " + config.listen_admin.ToString()

@@ -29,6 +29,16 @@ const std::vector<FlagSpec>& MemberFlags() {
        "settings of that port, by their names in zoo.cfg; may be repeated"},
       {"zoo-cfg", &Flags::zoo_cfg, Kind::kText, Group::kMember, "FILE", "", "",
        "ZooKeeper's file, for members, data directory and ports; no etcd or admin port opens unless it is named"},
+      {"listen-consul", &Flags::listen_consul, Kind::kList, Group::kMember, "HOST:PORT,...", "", "",
+       "for Consul's clients, who expect port 8500; with TLS as --listen-etcd, unless http:// stands in front"},
+      {"consul", &Flags::consul, Kind::kList, Group::kMember, "KEY=VALUE,...", "", "",
+       "settings of that port, by their names in Consul's configuration; may be repeated"},
+      {"listen-dns", &Flags::listen_dns, Kind::kList, Group::kMember, "HOST:PORT,...", "", "",
+       "for DNS questions about its services and nodes; Consul has port 8600"},
+      {"dns", &Flags::dns, Kind::kList, Group::kMember, "KEY=VALUE,...", "", "",
+       "settings of that port; may be repeated"},
+      {"check-networks", &Flags::check_networks, Kind::kList, Group::kMember, "CIDR,...", "", "",
+       "what HTTP, TCP and gRPC health checks may call; without it this member calls nobody"},
       {"protocol", &Flags::protocol, Kind::kText, Group::kCluster, "NAME", "raft", "",
        "raft, paxos or zab; the same on all members, for good", kCommon},
       {"initial-cluster", &Flags::initial_cluster, Kind::kList, Group::kCluster, "NAME=HOST:PORT,...", "", "",
@@ -160,7 +170,6 @@ const std::vector<FlagSpec>& LogFlags() {
        "stderr, stdout, systemd/journal, or files, which SIGHUP opens anew", kCommon},
       {"logger", &Flags::logger, Kind::kText, Group::kLog, "FORM", "text", "",
        "text, or zap: each line is JSON, as etcd writes it"},
-      {"listen-consul", &Flags::listen_consul, Kind::kText, Group::kHidden, "HOST:PORT", "", "", "not in this build"},
   };
   return flags;
 }

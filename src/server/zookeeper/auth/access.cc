@@ -84,7 +84,7 @@ Access ReadAccess(Properties& given, frontend::zookeeper::Options* options) {
 }
 
 bool IsSecretKey(std::string_view key) {
-  return net::LowerCase(key).ends_with("password") || key.ends_with("superDigest");
+  return net::LowerCase(key).ends_with("password") || key.ends_with("superDigest") || key.starts_with("acl.tokens.");
 }
 
 std::string WithoutSecrets(std::string_view list) {

@@ -1,0 +1,352 @@
+// /v1/acl: policies, roles and tokens.
+#include <algorithm>
+#include <type_traits>
+
+#include "frontend/consul/call.h"
+#include "frontend/consul/parse.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::string_view kReservedIds = "00000000-0000-0000-0000-0000000000";
+constexpr std::uint64_t kTokenLifeMinNs = 60 * kNsPerSecond, kTokenLifeMaxNs = 86'400 * kNsPerSecond;
+
+template <class Record>
+std::string Noun() {
+  return std::is_same_v<Record, Policy> ? "Policy" : std::is_same_v<Record, Role> ? "Role" : "Token";
+}
+
+template <class Record>
+const Record* FindAcl(const Call& call, std::string_view id) {
+  const Record* found = call.store().Find<Record>(Lower(id));
+  if constexpr (std::is_same_v<Record, Token>) {
+    if (found != nullptr && call.api.authority().IsExpired(*found)) return nullptr;
+  }
+  return found;
+}
+
+// ---- showing. The object is open already.
+
+enum class Detail : std::uint8_t { kListed, kWithoutSecret, kWhole };
+
+// A link outlives what it names, and is not shown then.
+template <class Record>
+void ShowLinks(Output& out, const Store& store, Output::Name name, const Texts& ids) {
+  bool any = false;
+  for (const std::string& id : ids) {
+    const Record* record = store.Find<Record>(Lower(id));
+    if (record == nullptr) continue;
+    if (!std::exchange(any, true)) out.Array(name);
+    out.Object().Text("ID", record->id).Text("Name", record->name).End();
+  }
+  if (any) out.End();
+}
+
+void ShowGrants(Output& out, const Store& store, const Grants& grants) {
+  ShowLinks<Policy>(out, store, "Policies", grants.policies);
+  if (!grants.services.empty()) {
+    out.Array("ServiceIdentities");
+    for (const Persona& one : grants.services) {
+      out.Object().Text("ServiceName", one.name);
+      if (!one.datacenters.empty()) out.List("Datacenters", one.datacenters);
+      out.End();
+    }
+    out.End();
+  }
+  if (grants.nodes.empty()) return;
+  out.Array("NodeIdentities");
+  for (const Persona& one : grants.nodes)
+    out.Object().Text("NodeName", one.name).Text("Datacenter", one.datacenters.empty() ? "" : one.datacenters[0]).End();
+  out.End();
+}
+
+template <class Record>
+Output& EndAcl(Output& out, const Record& record) {
+  return out.Base64("Hash", Sha256Of(record.id + std::to_string(record.modify_index))).Indexes(record).End();
+}
+
+Output& ShowAcl(Output& out, const Store&, const Policy& policy, Detail detail) {
+  out.Text("ID", policy.id).Text("Name", policy.name).Text("Description", policy.description);
+  if (detail != Detail::kListed) out.Text("Rules", policy.rules);
+  if (detail == Detail::kListed || !policy.datacenters.empty()) out.List("Datacenters", policy.datacenters, "null");
+  return EndAcl(out, policy);
+}
+
+Output& ShowAcl(Output& out, const Store& store, const Role& role, Detail) {
+  ShowGrants(out.Text("ID", role.id).Text("Name", role.name).Text("Description", role.description), store, role.grants);
+  return EndAcl(out, role);
+}
+
+Output& ShowAcl(Output& out, const Store& store, const Token& token, Detail detail) {
+  out.Text("AccessorID", token.id);
+  if (detail != Detail::kListed) out.Text("SecretID", detail == Detail::kWhole ? token.secret : kHiddenSecret);
+  ShowGrants(out.Text("Description", token.description), store, token.grants);
+  ShowLinks<Role>(out, store, "Roles", token.roles);
+  if (!token.legacy_rules.empty())
+    detail == Detail::kListed ? out.Flag("Legacy", true) : out.Text("Rules", token.legacy_rules);
+  out.Flag("Local", token.local);
+  if (token.expires_ns != 0) out.Text("ExpirationTime", TimeText(token.expires_ns));
+  return EndAcl(out.Text("CreateTime", TimeText(token.created_ns)), token);
+}
+
+// ---- reading
+
+template <class Record>
+Status ListAcls(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAcl));
+  if (call.Blocks(About::kAcls)) return {};
+  [[maybe_unused]] const auto among = [&call](const char* parameter, const Texts& ids) {
+    return call.request[parameter].empty() || std::ranges::count(ids, call.request[parameter]) != 0;
+  };
+  Output out;
+  out.Array();
+  for (const Record& record : call.store().All<Record>()) {
+    bool wanted = FindAcl<Record>(call, record.id) != nullptr;
+    if constexpr (requires { record.grants; }) wanted = wanted && among("policy", record.grants.policies);
+    if constexpr (requires { record.roles; }) wanted = wanted && among("role", record.roles) && among("authmethod", {});
+    if (wanted) ShowAcl(out.Object(), call.store(), record, Detail::kListed);
+  }
+  return call.Json(out);
+}
+
+template <class Record, bool kNamed = false>
+Status GetAcl(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAcl));
+  if (call.Blocks(About::kAcls)) return {};
+  const Record* found = kNamed ? call.store().Linked<Record>(By::kName, Lower(call.request.name)).first()
+                               : FindAcl<Record>(call, call.request.name);
+  if (found == nullptr) return std::is_same_v<Record, Role> ? call.Send(404) : AclNotFound();
+  return call.Json(ShowAcl(Output().Object(), call.store(), *found,
+                           call.rights().Writes(Resource::kAcl) ? Detail::kWhole : Detail::kWithoutSecret));
+}
+
+Status GetOwnToken(Call& call) {
+  if (call.Blocks(About::kAcls)) return {};
+  const Token* token = call.api.authority().TokenOf(call.store(), call.request.token);
+  if (token == nullptr || (call.request.token.empty() && token->id == kAnonymousToken)) return AclNotFound();
+  return call.Json(ShowAcl(Output().Object(), call.store(), *token, Detail::kWhole));
+}
+
+// ---- writing
+
+template <class Record>
+Status ResolveLinks(const Store& store, Texts* links) {
+  Texts ids;
+  for (const std::string& link : *links) {
+    const bool named = link.starts_with(kByName);
+    const Record* found =
+        named ? store.Linked<Record>(By::kName, Lower(link.substr(1))).first() : store.Find<Record>(Lower(link));
+    if (found == nullptr)
+      return Error("No such ACL " + Lower(Noun<Record>()) + (named ? " with name " : " with ID ") +
+                   Quote(link.substr(named ? 1 : 0)));
+    if (std::ranges::count(ids, found->id) == 0) ids.push_back(found->id);
+  }
+  *links = std::move(ids);
+  return {};
+}
+
+Status ResolveGrants(const Store& store, Grants* grants) {
+  constexpr char kInvalid[] = " has an invalid name. Only alphanumeric characters, '-' and '_' are allowed";
+  for (const Persona& service : grants->services) {
+    if (!IsPlainName(service.name)) return Error("Service identity " + Quote(service.name) + kInvalid);
+  }
+  for (const Persona& node : grants->nodes) {
+    if (!IsPlainName(node.name)) return Error(std::string("Node identity") + kInvalid);
+    if (node.datacenters[0].empty()) return Error("Node identity is missing the datacenter field");
+  }
+  return ResolveLinks<Policy>(store, &grants->policies);
+}
+
+// Against what was looked at, so that an update cannot bring back what was deleted meanwhile.
+template <class Record>
+Status SaveAcl(Call& call, Record record) {
+  const Record* old = FindAcl<Record>(call, record.id);
+  record.modify_index = old == nullptr ? 0 : old->modify_index;
+  return call.Write({Op(Verb::kCas, record)}, [](Call& same, const Outcome& outcome) {
+    return same.Json(ShowAcl(Output().Object(), same.store(), Unpack<Record>(outcome.results[0]).value_or(Record()),
+                             Detail::kWhole));
+  });
+}
+
+// Of a policy or a role.
+template <class Record>
+Status Identify(const Call& call, Record* record) {
+  const std::string noun = Noun<Record>();
+  const std::string& id = call.request.name;
+  if (!record->id.empty() && record->id != id)
+    return BadRequest("Bad request: " + noun + " ID in URL and payload do not match");
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  if (record->name.empty()) return Error("Invalid " + noun + ": no Name is set");
+  if (!IsPlainName(record->name))
+    return Error("Invalid " + noun + ": invalid Name. Only alphanumeric characters, '-' and '_' are allowed");
+  if (!id.empty() && FindAcl<Record>(call, id) == nullptr) return Error("cannot find " + Lower(noun) + " " + id);
+  record->id = id.empty() ? NewUuid(call.api.group().random) : id;
+  return {};
+}
+
+Status PutPolicy(Call& call) {
+  Input in(call.request.body);
+  Policy policy = ParsePolicy(in.root());
+  RETURN_IF_ERROR(in.status("Bad request: Policy decoding failed: "));
+  RETURN_IF_ERROR(Identify(call, &policy));
+  if (policy.id == kManagementPolicy &&
+      (!policy.datacenters.empty() || policy.rules != FindAcl<Policy>(call, policy.id)->rules)) {
+    return Error("Changing the Rules for the builtin global-management policy is not permitted");
+  }
+  RETURN_IF_ERROR(ParseRules(policy.rules, Syntax::kCurrent).status());
+  return SaveAcl(call, std::move(policy));
+}
+
+Status PutRole(Call& call) {
+  Input in(call.request.body);
+  Role role = ParseRole(in.root());
+  RETURN_IF_ERROR(in.status("Bad request: Role decoding failed: "));
+  RETURN_IF_ERROR(Identify(call, &role));
+  RETURN_IF_ERROR(ResolveGrants(call.store(), &role.grants));
+  return SaveAcl(call, std::move(role));
+}
+
+Status ChooseId(const Call& call, const std::string& field, std::string* id) {
+  if (id->empty()) *id = NewUuid(call.api.group().random);
+  if (!IsUuid(*id)) return Error("Invalid Token: " + field + " is not a valid UUID");
+  if (call.store().Find<Token>(Lower(*id)) != nullptr || !call.store().Linked<Token>(By::kName, *id).empty())
+    return Error("Invalid Token: " + field + " is already in use");
+  return id->starts_with(kReservedIds)
+             ? Error("Invalid Token: UUIDs with the prefix " + Quote(kReservedIds) + " are reserved")
+             : Status();
+}
+
+Status BeginToken(const Call& call, std::uint64_t life_ns, Token* token) {
+  RETURN_IF_ERROR(ChooseId(call, "AccessorID", &token->id));
+  RETURN_IF_ERROR(ChooseId(call, "SecretID", &token->secret));
+  token->created_ns = call.api.group().clock.WallNs();
+  if (token->expires_ns != 0) {
+    if (life_ns != 0) return Error("Token Expiration TTL and Expiration Time cannot both be set");
+    if (token->expires_ns <= token->created_ns) return Error("ExpirationTime cannot be before CreateTime");
+    life_ns = static_cast<std::uint64_t>(token->expires_ns - token->created_ns);
+  }
+  if (life_ns == 0) return {};
+  if (const std::uint64_t bound = std::clamp(life_ns, kTokenLifeMinNs, kTokenLifeMaxNs); bound != life_ns) {
+    return Error(std::string("ExpirationTime cannot be ") + (life_ns < bound ? "less" : "more") + " than " +
+                 DurationText(bound) + " in the future (was " + DurationText(life_ns) + ")");
+  }
+  token->expires_ns = token->created_ns + static_cast<std::int64_t>(life_ns);
+  return {};
+}
+
+Status ContinueToken(const Call& call, std::uint64_t life_ns, Token* token) {
+  const std::string& id = call.request.name;
+  if (!token->id.empty() && token->id != id)
+    return BadRequest("Bad request: Token Accessor ID in URL and payload do not match");
+  const Token* old = FindAcl<Token>(call, id);
+  if (old == nullptr) return Error("Cannot find token " + Quote(id));
+  if (!token->secret.empty() && token->secret != old->secret)
+    return Error("Changing a tokens SecretID is not permitted");
+  if (token->local != old->local) return Error("cannot toggle local mode of " + id);
+  if (life_ns != 0 || (token->expires_ns != 0 && token->expires_ns != old->expires_ns))
+    return Error("Cannot change expiration time of " + id);
+  token->id = old->id;
+  token->secret = old->secret;
+  token->created_ns = old->created_ns;
+  token->expires_ns = old->expires_ns;
+  return {};
+}
+
+Status CloneToken(Call& call, const std::string& description) {
+  const Token* old = FindAcl<Token>(call, call.request.name.substr(0, call.request.name.rfind('/')));
+  if (old == nullptr) return AclNotFound();
+  if (!old->legacy_rules.empty()) return Error("Cannot clone a legacy ACL with this endpoint");
+  Token token{.description = description.empty() ? old->description : description,
+              .grants = old->grants,
+              .roles = old->roles,
+              .local = old->local,
+              .expires_ns = old->expires_ns};
+  RETURN_IF_ERROR(BeginToken(call, 0, &token));
+  return SaveAcl(call, std::move(token));
+}
+
+Status PutToken(Call& call) {
+  Input in(call.request.BodyOrEmptyObject());
+  Token token = ParseToken(in.root());
+  const std::uint64_t life_ns = in["ExpirationTTL"].Duration();
+  if (in["ExpirationTTL"].raw().find('-') < 2) return Error("Token Expiration TTL should be > 0");
+  RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  if (call.request.name.ends_with("/clone")) return CloneToken(call, token.description);
+  RETURN_IF_ERROR(call.request.name.empty() ? BeginToken(call, life_ns, &token) : ContinueToken(call, life_ns, &token));
+  RETURN_IF_ERROR(ResolveGrants(call.store(), &token.grants));
+  RETURN_IF_ERROR(ResolveLinks<Role>(call.store(), &token.roles));
+  return token.legacy_rules.empty() ? SaveAcl(call, std::move(token))
+                                    : Error("Rules cannot be specified for this token");
+}
+
+template <class Record>
+Status DeleteAcl(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  const std::string id = Lower(call.request.name);
+  if (id == kManagementPolicy) return Error("Delete operation not permitted on the builtin global-management policy");
+  if (id == kAnonymousToken) return Error("Delete operation not permitted on the anonymous token");
+  const Token* own = call.api.authority().TokenOf(call.store(), call.request.token);
+  if (own != nullptr && KeyOf(*own) == id)
+    return Error("Deletion of the request's authorization token is not permitted");
+  return call.Write({Op(Verb::kDelete, Record{id})}, Call::SayTrue);
+}
+
+// Imported tokens count as a bootstrap: else whoever came first would rule over them.
+Status Bootstrap(Call& call) {
+  static constexpr auto kRefusal = [](const Store& store) {
+    const Note* note = store.Find<Note>(kBootstrapNote);
+    return Denied("ACL bootstrap no longer allowed (reset index: " +
+                  std::to_string(note == nullptr ? 0 : note->create_index) + ")");
+  };
+  if (call.store().Find<Note>(kBootstrapNote) != nullptr || call.store().count<Token>() > 1)
+    return kRefusal(call.store());
+  Token token{.description = "Bootstrap Token (Global Management)",
+              .grants = {{kManagementPolicy}},
+              .legacy_type = "management"};
+  RETURN_IF_ERROR(BeginToken(call, 0, &token));
+  return call.Propose(
+      {Op(Verb::kSet, token), Op(Verb::kCas, Note{kBootstrapNote})}, [](Call& same, const Outcome& outcome) {
+        if (!outcome.failures.empty()) return kRefusal(same.store());
+        const Token made = Unpack<Token>(outcome.results[0]).value_or(Token());
+        return same.Json(ShowAcl(Output().Object().Text("ID", made.secret), same.store(), made, Detail::kWhole));
+      });
+}
+
+Status ShowNoReplication(Call& call) {
+  constexpr std::string_view kNever = "0001-01-01T00:00:00Z";
+  Output out;
+  out.Object().Flag("Enabled", false).Flag("Running", false).Text("SourceDatacenter", "").Text("ReplicationType", "");
+  out.Number("ReplicatedIndex", 0).Number("ReplicatedRoleIndex", 0).Number("ReplicatedTokenIndex", 0);
+  return call.Json(out.Text("LastSuccess", kNever).Text("LastError", kNever));
+}
+
+}  // namespace
+
+Routes AclRoutes() {
+  constexpr unsigned kAcl = Route::kOfAcls;
+  return {
+      {"PUT", "/v1/acl/bootstrap", Bootstrap, kAcl | Route::kOpen},
+      {"GET", "/v1/acl/replication", ShowNoReplication, kAcl | Route::kOpen},
+      {"GET", "/v1/acl/policies", ListAcls<Policy>, kAcl},
+      {"PUT", "/v1/acl/policy", PutPolicy, kAcl},
+      {"GET", "/v1/acl/policy/", GetAcl<Policy>, kAcl, "Bad request: Missing policy ID"},
+      {"PUT", "/v1/acl/policy/", PutPolicy, kAcl},
+      {"DELETE", "/v1/acl/policy/", DeleteAcl<Policy>, kAcl, "Bad request: Missing policy ID"},
+      {"GET", "/v1/acl/policy/name/", GetAcl<Policy, true>, kAcl, "Bad request: Missing policy Name"},
+      {"GET", "/v1/acl/roles", ListAcls<Role>, kAcl},
+      {"PUT", "/v1/acl/role", PutRole, kAcl},
+      {"GET", "/v1/acl/role/", GetAcl<Role>, kAcl, "Bad request: Missing role ID"},
+      {"PUT", "/v1/acl/role/", PutRole, kAcl},
+      {"DELETE", "/v1/acl/role/", DeleteAcl<Role>, kAcl, "Bad request: Missing role ID"},
+      {"GET", "/v1/acl/role/name/", GetAcl<Role, true>, kAcl, "Bad request: Missing role Name"},
+      {"GET", "/v1/acl/tokens", ListAcls<Token>, kAcl},
+      {"PUT", "/v1/acl/token", PutToken, kAcl},
+      {"GET", "/v1/acl/token/self", GetOwnToken, kAcl | Route::kOpen},
+      {"GET", "/v1/acl/token/", GetAcl<Token>, kAcl, "Bad request: Missing token ID"},
+      {"PUT", "/v1/acl/token/", PutToken, kAcl},
+      {"DELETE", "/v1/acl/token/", DeleteAcl<Token>, kAcl, "Bad request: Missing token ID"},
+  };
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,281 @@
+// /v1/agent: services, checks and maintenance. An agent has no state of its own here: it is a node in the catalogue.
+#include <algorithm>
+
+#include "frontend/consul/call.h"
+#include "frontend/consul/filter.h"
+#include "frontend/consul/parse.h"
+#include "frontend/consul/show.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr char kNodeMaintenance[] = "_node_maintenance";
+constexpr char kServiceMaintenance[] = "_service_maintenance:";
+constexpr std::size_t kOutputBytesMax = 4'096;
+
+// Hosts without a member reach another one with each call. But what has neither an id nor an address of its own
+// runs beside its member, and the same id on another member means another instance.
+bool Roams(const Store& store, const Service& service) {
+  const Node* node = store.Find<Node>(Lower(service.node));
+  return service.id != service.name ||
+         (node != nullptr && !service.address.empty() && service.address != node->address);
+}
+bool Roams(const Store& store, const Check& check) {
+  const Service* service = store.Find<Service>(OnNode(check.node, check.service_id));
+  return service != nullptr && Roams(store, *service);
+}
+
+template <class Record>
+const Record* FindOwn(const Call& call, std::string_view id) {
+  const Store& store = call.store();
+  const Record* found = store.Find<Record>(OnNode(call.node(), id));
+  if (found != nullptr || !call.request.node.empty()) return found;
+  for (const Service& member : store.Linked<Service>(By::kName, kConsulService)) {
+    const Record* there = store.Find<Record>(OnNode(member.node, id));
+    if (there != nullptr && std::exchange(found, there) != nullptr) return nullptr;
+  }
+  return found != nullptr && Roams(store, *found) ? found : nullptr;
+}
+
+Status MayChange(const Call& call, const Service& service) {
+  return call.rights().Changes(call.store(), service) ? Status() : Denied("Missing service:write on " + service.name);
+}
+Status MayChange(const Call& call, const Check& check) {
+  if (call.rights().Changes(call.store(), check)) return {};
+  return Denied(check.service_id.empty() ? "Missing node:write on " + check.node
+                                         : "Missing service:write on " + check.service_name);
+}
+
+// ---- writing
+
+Status Define(const Call& call, Check check, Operations* operations) {
+  check.by_agent = !call.request.node.empty();
+  std::uint64_t& patience_ns = check.definition.deregister_after_ns;
+  if (patience_ns != 0) patience_ns = std::max(patience_ns, call.options().deregister_after_min_ns);
+  operations->push_back(Op(Verb::kRedefine, check));
+  return MayChange(call, check);
+}
+
+Status RegisterService(Call& call) {
+  Result<Registration> given = ParseAgentService(call.request.body);
+  if (!given.ok()) return given.status();
+  Service& service = given->service;
+  const Service* before = FindOwn<Service>(call, service.id);
+  const bool again = before != nullptr && !service.address.empty() && before->address == service.address &&
+                     before->port == service.port && !service.address.starts_with("127.") &&
+                     service.address != "localhost";
+  service.node = again ? before->node : call.node();
+  RETURN_IF_ERROR(MayChange(call, service));
+  Operations operations{Op(Verb::kSet, service)};
+  for (Check& check : given->checks) {
+    check.node = service.node;
+    RETURN_IF_ERROR(Define(call, check, &operations));
+  }
+  const std::string& replace = call.request["replace-existing-checks"];
+  if (call.request.Has("replace-existing-checks") && (replace.empty() || Lower(replace) == "true")) {
+    for (const Check& old : call.store().Linked<Check>(By::kInstance, KeyOf(service))) {
+      const auto same = [key = KeyOf(old)](const Check& check) { return KeyOf(check) == key; };
+      if (std::ranges::none_of(given->checks, same)) operations.push_back(Op(Verb::kDelete, old));
+    }
+  }
+  return call.Write(operations, Call::SayNothing);
+}
+
+Status RegisterCheck(Call& call) {
+  Result<Check> check = ParseAgentCheck(call.request.body);
+  if (!check.ok()) return check.status();
+  check->node = call.node();
+  if (!check->service_id.empty()) {
+    const Service* service = FindOwn<Service>(call, check->service_id);
+    if (service == nullptr) return Error("ServiceID " + Quote(check->service_id) + " does not exist");
+    check->node = service->node;
+    check->service_name = service->name;
+  }
+  Operations operations;
+  RETURN_IF_ERROR(Define(call, *std::move(check), &operations));
+  return call.Write(operations, Call::SayNothing);
+}
+
+template <class Record>
+Status Deregister(Call& call) {
+  const Record* found = FindOwn<Record>(call, call.request.name);
+  if (found == nullptr) return call.Send(200);
+  RETURN_IF_ERROR(MayChange(call, *found));
+  return call.Write({Op(Verb::kDelete, *found)}, Call::SayNothing);
+}
+
+Status Report(Call& call, const std::string& status, std::string output) {
+  const Check* check = FindOwn<Check>(call, call.request.name);
+  if (check != nullptr) RETURN_IF_ERROR(MayChange(call, *check));
+  if (check == nullptr || (check->definition.ttl_ns == 0 && !check->by_agent)) {
+    return Error("CheckID " + Quote(call.request.name) + " does not have associated TTL");
+  }
+  const auto own = static_cast<std::size_t>(check->definition.output_max);
+  if (const std::size_t most = own == 0 ? kOutputBytesMax : std::min(own, kOutputBytesMax); output.size() > most) {
+    output = output.substr(0, most) + " ... (captured " + std::to_string(most) + " of " +
+             std::to_string(output.size()) + " bytes)";
+  }
+  if (status == check->status && output == check->output &&
+      (check->definition.ttl_ns == 0 || call.api.renewals().Add(*check)))
+    return call.Send(200);
+  return call.Write(
+      {Op(Verb::kReport, Check{.node = check->node, .id = check->id, .status = status, .output = std::move(output)})},
+      Call::SayNothing);
+}
+
+template <const char* kStatus>
+Status ReportAs(Call& call) {
+  return Report(call, kStatus, call.request["note"]);
+}
+
+Status UpdateCheck(Call& call) {
+  Input in(call.request.body);
+  const std::string status = in["Status"].Text(), output = in["Output"].Text();
+  RETURN_IF_ERROR(in.status());
+  return IsStatus(status) ? Report(call, status, output) : BadRequest("Invalid check status: '" + status + "'");
+}
+
+Status SetMaintenance(Call& call) {
+  const Request& request = call.request;
+  if (!request.Has("enable")) return BadRequest("Missing value for enable");
+  const Result<bool> on = ParseSwitch(request["enable"]);
+  if (!on.ok()) return BadRequest("Invalid value for enable: " + Quote(request["enable"]));
+  Check check{call.node(), kNodeMaintenance, "Node Maintenance Mode"};
+  if (request.name.empty()) {
+    if (!call.rights().Changes(call.store(), check)) return Denied();
+  } else {
+    const Service* service = FindOwn<Service>(call, request.name);
+    if (service == nullptr) return Status::NotFound("No service registered with ID " + Quote(request.name));
+    RETURN_IF_ERROR(MayChange(call, *service));
+    check = {.node = service->node,
+             .id = kServiceMaintenance + service->id,
+             .name = "Service Maintenance Mode",
+             .service_id = service->id};
+  }
+  check.type = "maintenance";
+  check.notes = request["reason"];
+  if (check.notes.empty())
+    check.notes = std::string("Maintenance mode is enabled for this ") + (request.name.empty() ? "node" : "service") +
+                  ", but no reason was provided. This is a default message.";
+  return call.Write({Op(*on ? Verb::kAdd : Verb::kDelete, check)}, Call::SayNothing);
+}
+
+// ---- reading
+
+bool IsListed(const Rights& rights, const Service& service) {
+  return service.id != kConsulService && rights.Reads(Resource::kService, service.name);
+}
+bool IsListed(const Rights& rights, const Check& check) {
+  return check.id != kSerfHealth && rights.SeesAlone(check);
+}
+
+template <class Record>
+Status ListOwn(Call& call, const Record& specimen) {
+  const auto show = [](Output& out, const Record& record) { ShowLocal(out, record); };
+  const Result<Filter> filter = Filter::Of(call.request["filter"], specimen, show);
+  if (!filter.ok()) return filter.status();
+  Output out;
+  out.Object();
+  for (const Record& record : call.store().Linked<Record>(By::kNode, Lower(call.node()))) {
+    if (IsListed(call.rights(), record) && filter->Passes(record, show)) show(out.Key(record.id), record);
+  }
+  return call.Json(out);
+}
+
+Status GetOwnService(Call& call) {
+  const Service* service = FindOwn<Service>(call, call.request.name);
+  if (service == nullptr) return Status::NotFound("unknown service ID: " + call.request.name);
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, service->name));
+  Output plain, out;
+  ShowLocal(plain, *service);
+  const std::string hash = HexOf(Sha256Of(plain.Take()).substr(0, 8));
+  if (call.request["hash"] == hash && call.Awaits({TopicOf(About::kService, service->name)})) return {};
+  call.Header("X-Consul-ContentHash", hash);
+  ShowLocal(out, *service, hash);
+  return call.Json(out);
+}
+
+struct Verdict {
+  int code = 200;
+  std::string status = kPassing;
+};
+
+Verdict ShowHealth(Output& out, const Store& store, const Service& service) {
+  constexpr std::string_view kNoDefinition =
+      R"({"Interval":"0s","Timeout":"0s","DeregisterCriticalServiceAfter":"0s","HTTP":"","Header":null,)"
+      R"("Method":"","Body":"","TLSSkipVerify":false,"TCP":""})";
+  std::vector<const Check*> checks = ChecksOf(store, service);
+  std::erase_if(checks, [](const Check* check) { return check->id == kSerfHealth; });
+  Verdict verdict;
+  for (const Check* check : checks) {
+    const int code = check->status == kPassing ? 200 : check->status == kWarning ? 429 : 503;
+    if (code > verdict.code) verdict = {code, code == 429 ? kWarning : kCritical};
+    if (check->id == kNodeMaintenance || check->id.starts_with(kServiceMaintenance)) verdict = {503, "maintenance"};
+  }
+  ShowLocal(out.Object().Text("AggregatedStatus", verdict.status).Key("Service"), service);
+  out.Array("Checks");
+  for (const Check* check : checks) {
+    Check shown = *check;
+    shown.type.clear();
+    ShowLocal(out, shown, kNoDefinition, NoTags::kNull);
+  }
+  out.End().End();
+  return verdict;
+}
+
+// Load balancers read the code.
+Status SayHealth(Call& call, const Verdict& verdict, Output& out) {
+  call.Header("X-Consul-Reason", verdict.status);
+  call.Header("X-Content-Type-Options", "nosniff");
+  return call.request.wants_text ? call.Send(verdict.code, "text/plain", verdict.status) : call.Json(out, verdict.code);
+}
+
+Status HealthById(Call& call) {
+  Output out;
+  if (const Service* service = FindOwn<Service>(call, call.request.name)) {
+    RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, service->name));
+    return SayHealth(call, ShowHealth(out, call.store(), *service), out);
+  }
+  const std::string reason = "ServiceId " + call.request.name + " not found";
+  call.Header("X-Consul-Reason", reason);
+  if (call.request.wants_text) return call.Json(out.Text({}, reason), 404);
+  return call.Json(R"({"AggregatedStatus":"critical","Service":null,"Checks":null})", 404);
+}
+
+Status HealthByName(Call& call) {
+  const std::string& name = call.request.name;
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, name));
+  Verdict worst{404, "ServiceName " + name + " Not Found"};
+  Output out;
+  out.Array();
+  for (const Service& service : call.store().Linked<Service>(By::kNode, Lower(call.node()))) {
+    if (service.name != name) continue;
+    const Verdict one = ShowHealth(out, call.store(), service);
+    if (worst.code == 404 || one.code > worst.code) worst = one;
+  }
+  return SayHealth(call, worst, out);
+}
+
+}  // namespace
+
+Routes AgentRoutes() {
+  return {
+      {"PUT", "/v1/agent/service/register", RegisterService},
+      {"PUT", "/v1/agent/service/deregister/", Deregister<Service>, 0, "ServiceID missing"},
+      {"PUT", "/v1/agent/service/maintenance/", SetMaintenance, 0, "Missing service ID"},
+      {"PUT", "/v1/agent/maintenance", SetMaintenance},
+      {"PUT", "/v1/agent/check/register", RegisterCheck},
+      {"PUT", "/v1/agent/check/deregister/", Deregister<Check>, 0, "CheckID missing"},
+      {"PUT", "/v1/agent/check/pass/", ReportAs<kPassing>},
+      {"PUT", "/v1/agent/check/warn/", ReportAs<kWarning>},
+      {"PUT", "/v1/agent/check/fail/", ReportAs<kCritical>},
+      {"PUT", "/v1/agent/check/update/", UpdateCheck},
+      {"GET", "/v1/agent/services", [](Call& call) { return ListOwn(call, *Specimen().service); }, Route::kLocal},
+      {"GET", "/v1/agent/checks", [](Call& call) { return ListOwn(call, *Specimen().checks[0]); }, Route::kLocal},
+      {"GET", "/v1/agent/service/", GetOwnService, Route::kLocal},
+      {"GET", "/v1/agent/health/service/id/", HealthById, Route::kLocal, "Bad request: Missing serviceID"},
+      {"GET", "/v1/agent/health/service/name/", HealthByName, Route::kLocal, "Bad request: Missing service Name"},
+  };
+}
+
+}  // namespace quorate::frontend::consul

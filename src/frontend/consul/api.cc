@@ -1,0 +1,138 @@
+#include "frontend/consul/api.h"
+
+#include <algorithm>
+#include <map>
+
+#include "frontend/consul/call.h"
+#include "frontend/etcd/http/query.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::uint64_t kTickNs = kNsPerSecond, kFirstTicksNs = 20'000'000;
+constexpr std::uint64_t kCutOffNs = 5 * kNsPerSecond;
+constexpr std::size_t kCachedPathsMax = 16'384;
+constexpr std::size_t kRoutePathBytesMax = 48;
+
+const std::map<std::string_view, Routes>& RoutesByPath() {
+  static const auto table = [] {
+    std::map<std::string_view, Routes> by_path;
+    for (const Routes& routes :
+         {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), ClusterRoutes(), CoordinateRoutes(),
+          EventRoutes(), QueryRoutes(), AclRoutes(), LegacyAclRoutes(), SnapshotRoutes()}) {
+      for (const Route& route : routes) by_path[route.path].push_back(route);
+    }
+    return by_path;
+  }();
+  return table;
+}
+
+const Routes* RoutesAt(std::string_view path) {
+  for (path = path.substr(0, kRoutePathBytesMax); path.size() > 1;
+       path = path.substr(0, path.rfind('/', path.size() - 2) + 1)) {
+    if (const auto found = RoutesByPath().find(path); found != RoutesByPath().end()) return &found->second;
+  }
+  return nullptr;
+}
+
+// Nothing: it has a broken escape or a control character.
+std::optional<std::string> PathOf(std::string_view target) {
+  std::optional<std::string> path = UnescapeUrl(target.substr(0, target.find('?')), false);
+  const auto control = [](unsigned char byte) { return byte < ' ' || byte == 0x7f; };
+  return path && std::ranges::none_of(*path, control) ? std::move(path) : std::nullopt;
+}
+
+std::string_view QueryOf(std::string_view target) {  // with its question mark
+  return target.substr(std::min(target.find('?'), target.size()));
+}
+
+bool IsClean(const std::string& path) {
+  return (path.find("//") == path.npos && path.find("/.") == path.npos) || etcd::CleanPath(path) == path;
+}
+
+net::HttpResponse AnswerWithoutRoute(const net::HttpRequest& request) {
+  const std::optional<std::string> path = PathOf(request.target);
+  if (!path) return {400, ""};
+  if (*path == "/") return {.body = "Consul Agent"};
+  const Routes* routes = RoutesAt(*path);
+  if (!IsClean(*path) || (routes == nullptr && RoutesAt(*path + "/") != nullptr)) {
+    const std::string to = EscapeUrl(IsClean(*path) ? *path + "/" : etcd::CleanPath(*path));
+    return {301,
+            "text/html; charset=utf-8",
+            "<a href=\"" + to + "\">Moved Permanently</a>.\n\n",
+            {{"Location", to + std::string(QueryOf(request.target))}}};
+  }
+  if (routes == nullptr) return {404, ""};
+  std::string allowed = "OPTIONS";
+  for (const Route& route : *routes) allowed.append(",").append(route.method);
+  if (request.method == "OPTIONS") return {200, "", "", {{"Allow", allowed}}};
+  return {.status = 405, .body = "method " + request.method + " not allowed", .headers = {{"Allow", allowed}}};
+}
+
+// What waits for the group holds a call weakly, so it ends with its exchange.
+class CallHandler final : public net::HttpHandler {
+ public:
+  explicit CallHandler(std::shared_ptr<Call> call) : call_(std::move(call)) {}
+  void OnDone() override { call_.reset(); }
+
+ private:
+  std::shared_ptr<Call> call_;
+};
+
+}  // namespace
+
+Api::Api(Options options, Surroundings around)
+    : options_(std::move(options)), group_(std::move(around)), leader_seen_ns_(group_.clock.MonotonicNs()) {
+  group_.After(0, [this] { Tick(); });
+}
+
+// Who watches a lock through a member that is cut off must hear of that.
+void Api::Tick() {
+  if (group_.view().leader) {
+    leader_seen_ns_ = group_.clock.MonotonicNs();
+    told_cut_off_ = false;
+    roster_.Mend();
+  } else if (cut_off() && !std::exchange(told_cut_off_, true)) {
+    waits_.WakeAll();
+  }
+  group_.After(roster_.enrolled() ? kTickNs : kFirstTicksNs, [this] { Tick(); });
+}
+
+std::uint64_t Api::leaderless_ns() const {
+  return group_.view().leader ? 0 : group_.clock.MonotonicNs() - leader_seen_ns_ + 1;
+}
+
+bool Api::cut_off() const {
+  return leaderless_ns() > kCutOffNs;
+}
+
+// This member's own state is the cache. The first to ask for something has it confirmed.
+bool Api::WasAsked(std::string_view path) {
+  if (cached_.size() == kCachedPathsMax) cached_.clear();
+  return !cached_.insert(std::hash<std::string_view>()(path)).second;
+}
+
+std::unique_ptr<net::HttpHandler> Api::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
+  ++counts_.requests;
+  const std::optional<std::string> path = PathOf(request.target);
+  const Routes* routes = path && IsClean(*path) ? RoutesAt(*path) : nullptr;
+  if (routes == nullptr) return nullptr;
+  const auto route = std::ranges::find_if(
+      *routes, [&](const Route& one) { return one.method.empty() || one.method == request.method; });
+  if (route == routes->end()) return nullptr;
+  auto call = std::make_shared<Call>(*this, *route, exchange);
+  Request& asked = call->request;
+  asked.name = path->substr(route->path.size());
+  if (request.method != "GET") asked.body = std::move(request.body);
+  const std::string_view query = QueryOf(request.target);
+  const Status read = asked.Read(query.substr(query.empty() ? 0 : 1), request.headers);
+  asked.cached = asked.cached && route->Is(Route::kDiscovery);
+  call->Start(read, asked.cached && WasAsked(*path));
+  return std::make_unique<CallHandler>(std::move(call));
+}
+
+void Api::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+  done(AnswerWithoutRoute(request));
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,61 @@
+// Api: Consul's HTTP API over one group, without sockets. A request becomes a Call of its route (routes.h).
+//
+// Made by server/consul and the simulator. Thread rule: the group's executor thread, since it reads the state itself.
+// Its exchanges end before it does.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string_view>
+
+#include "frontend/consul/group.h"
+#include "frontend/consul/renewals.h"
+#include "frontend/consul/rights.h"
+#include "frontend/consul/roster.h"
+#include "frontend/consul/waits.h"
+#include "net/http_server.h"
+
+namespace quorate::frontend::consul {
+
+class Api final : public net::HttpService {
+ public:
+  struct Counts {
+    std::uint64_t requests = 0, denied = 0, failed = 0;
+  };
+
+  Api(Options options, Surroundings around);
+
+  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+  void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;  // no route
+
+  const Options& options() const { return options_; }
+  Group& group() { return group_; }
+  Authority& authority() { return authority_; }
+  Roster& roster() { return roster_; }
+  Waits& waits() { return waits_; }
+  Renewals& renewals() { return renewals_; }
+  Counts& counts() { return counts_; }
+  const Counts& counts() const { return counts_; }
+  std::size_t blocked() const { return waits_.size(); }
+
+  std::uint64_t leaderless_ns() const;  // at most so long; 0: one is known
+  bool cut_off() const;                 // for longer than an election takes
+
+ private:
+  void Tick();
+  bool WasAsked(std::string_view path);
+
+  const Options options_;
+  Group group_;
+  Authority authority_{options_, group_.clock};
+  Roster roster_{options_, group_};
+  Waits waits_{group_};
+  Renewals renewals_{group_};
+  Counts counts_;
+  std::uint64_t leader_seen_ns_;
+  bool told_cut_off_ = false;
+  std::set<std::size_t> cached_;  // hashes of paths
+};
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,225 @@
+#include "frontend/consul/call.h"
+
+#include <algorithm>
+
+#include "base/bug.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::uint64_t kJsonBytesMax = 512 << 10;
+constexpr std::uint64_t kCommandBytesMax = kBodyBytesMax + (64 << 10);
+constexpr std::uint64_t kJitterShare = 16;  // clients allow for it
+
+int HttpStatusOf(StatusCode code) {
+  switch (code) {
+    case StatusCode::kInvalidArgument:
+      return 400;
+    case StatusCode::kUnauthenticated:
+      return 401;
+    case StatusCode::kPermissionDenied:
+      return 403;
+    case StatusCode::kNotFound:
+      return 404;
+    case StatusCode::kAborted:
+      return 409;
+    case StatusCode::kOutOfRange:
+      return 413;
+    case StatusCode::kResourceExhausted:
+      return 429;
+    case StatusCode::kUnimplemented:
+      return 501;
+    default:
+      return 500;
+  }
+}
+
+}  // namespace
+
+Call::~Call() {
+  api.waits().Remove(this);
+  if (timer_ != 0) api.group().executor.Cancel(timer_);
+}
+
+// ---- up to the handler
+
+void Call::Start(const Status& read, bool cache_hit) {
+  cache_hit_ = cache_hit;
+  if (const Status fit = read.ok() ? Vet() : read; !fit.ok()) return Finish(fit);
+  const bool helpless = MayBeStale() && (route_.Is(Route::kOpen) || api.leaderless_ns() != 0);
+  if (api.roster().enrolled() || helpless) return Finish(Admit());
+  api.roster().WhenEnrolled(Later(&Call::Admit));
+}
+
+Status Call::Vet() const {
+  if (route_.Is(Route::kOfAcls) && !options().acl.enabled)
+    return {StatusCode::kUnauthenticated, "ACL support disabled"};
+  if (route_.unnamed != nullptr && request.name.empty()) return BadRequest(route_.unnamed);
+  const std::string& datacenter = request["dc"];
+  if (!datacenter.empty() && datacenter != options().datacenter && !route_.path.starts_with("/v1/agent/"))
+    return Error("No path to datacenter");
+  return route_.Is(Route::kLarge) ? Status() : LimitBody(kJsonBytesMax, nullptr);
+}
+
+Status Call::LimitBody(std::uint64_t bytes_max, const char* setting) const {
+  if (request.body.size() <= bytes_max) return {};
+  return Status::OutOfRange("Request body(" + std::to_string(request.body.size()) +
+                            " bytes) too large, max size: " + std::to_string(bytes_max) + " bytes." +
+                            (setting == nullptr ? "" : std::string(" See --consul ") + setting + "."));
+}
+
+bool Call::MayBeStale() const {
+  if (route_.Is(Route::kLocal) || cache_hit_ || QUORATE_BUG(consul_consistent_read_is_local)) return true;
+  return request.stale && route_.method == "GET" &&
+         (request.stale_ns_max == 0 || api.leaderless_ns() <= request.stale_ns_max);
+}
+
+Status Call::Admit() {
+  return MayBeStale() || (route_.Is(Route::kBlind) && !options().acl.enabled) ? Run() : RunConfirmed();
+}
+
+Status Call::RunConfirmed() {
+  confirmed_ = true;
+  api.group().Barrier(Later(&Call::Run));
+  return {};
+}
+
+bool Call::Confirms() {
+  return !confirmed_ && !request.stale && RunConfirmed().ok();
+}
+
+Status Call::Run() {
+  headers_.clear();
+  if (!route_.Is(Route::kOpen)) {
+    auto found = api.authority().RightsOf(store(), request.token);
+    // It may have been made a moment ago, through another member.
+    if (!found.ok()) return confirmed_ || api.leaderless_ns() != 0 ? found.status() : RunConfirmed();
+    rights_ = *std::move(found);
+  }
+  return route_.handler(*this);
+}
+
+std::function<void(const Status&)> Call::Later(std::function<Status(Call&)> then) {
+  return [weak = weak_from_this(), then = std::move(then)](const Status& status) {
+    if (const auto call = weak.lock()) call->Finish(status.ok() ? then(*call) : status);
+  };
+}
+
+Status Call::Need(Level level, Resource resource, std::string_view name) const {
+  return rights().May(level, resource, name) ? Status() : Denied();
+}
+
+// ---- waiting
+
+bool Call::Blocks(const Texts& topics) {
+  Index index = 0;
+  for (const std::string& topic : topics) index = std::max(index, IndexOf(store(), topic));
+  return Blocks(index, topics, false);
+}
+
+bool Call::Blocks(Index index, const Texts& topics, bool as_prefixes) {
+  if (index <= request.index && Awaits(topics, as_prefixes)) return true;
+  IndexHeaders(index);
+  return false;
+}
+
+// That nothing has changed in all that time is said only behind a new barrier.
+bool Call::Awaits(const Texts& topics, bool as_prefixes) {
+  if (over_) return false;
+  api.waits().Add(this, topics, as_prefixes);
+  if (timer_ != 0) return true;
+  timer_ =
+      api.group().executor.After(request.wait_ns + api.group().random.Below(request.wait_ns / kJitterShare), [this] {
+        over_ = true;
+        if (api.waits().Remove(this)) Finish(Admit());
+      });
+  return true;
+}
+
+void Call::OnWoken() {
+  Finish(api.cut_off() && !MayBeStale() ? Error("No cluster leader") : Run());
+}
+
+// ---- writing
+
+Status Call::Propose(const Operations& operations, Then then) {
+  std::vector<Revision> fences;
+  for (const std::string& text : request.All("fence")) {
+    const Result<std::uint64_t> token = ParseUnsigned(text);
+    if (!token.ok() || *token == 0 || *token > INT64_MAX)
+      return BadRequest("quorate: ?fence= takes the token of a lock");
+    fences.push_back(static_cast<Revision>(*token));
+  }
+  coord::ChangeConsul change = CommandOf(operations);
+  if (change.operations.size() > kCommandBytesMax)
+    return Status::OutOfRange("quorate: one request writes at most 16 MiB");
+  const int repeats = operations.size() == 1 && operations[0].verb == Verb::kRenew ? 2 : 0;
+  wrote_ = true;
+  api.group().Write(std::move(change), fences, repeats,
+                    [weak = weak_from_this(), then = std::move(then)](const Result<Outcome>& outcome) {
+                      if (const auto call = weak.lock())
+                        call->Finish(outcome.ok() ? then(*call, *outcome) : outcome.status());
+                    });
+  return {};
+}
+
+Status Call::Write(const Operations& operations, Then then) {
+  return Propose(operations, [then = std::move(then)](Call& call, const Outcome& outcome) {
+    return outcome.failures.empty() ? then(call, outcome) : Error(outcome.failures[0].text);
+  });
+}
+
+// ---- answering
+
+Call::Then Call::SayId(std::string id) {
+  return [id = std::move(id)](Call& call, const Outcome&) { return call.Json(Output().Object().Text("ID", id)); };
+}
+
+void Call::Header(const char* name, std::string value) {
+  if (headers_.empty()) headers_.reserve(4);
+  headers_.emplace_back(name, std::move(value));
+}
+
+void Call::LeaderHeaders() {
+  const std::uint64_t leaderless_ns = api.leaderless_ns();
+  Header("X-Consul-Knownleader", leaderless_ns == 0 ? "true" : "false");
+  Header("X-Consul-Lastcontact", std::to_string(leaderless_ns / 1'000'000));
+}
+
+void Call::IndexHeaders(Index index) {
+  if (route_.Is(Route::kDiscovery)) Header("X-Consul-Effective-Consistency", request.consistency());
+  Header("X-Consul-Index", std::to_string(index));
+  LeaderHeaders();
+  if (request.cached) Header("X-Cache", cache_hit_ ? "HIT" : "MISS");
+  if (cache_hit_) Header("Age", std::to_string(api.leaderless_ns() / kNsPerSecond));
+}
+
+Status Call::Json(std::string json, int status) {
+  return Send(status, "application/json", request.Has("pretty") ? Indented(json) : std::move(json));
+}
+
+Status Call::Json(Output& out, int status) {
+  if (out.full()) return Error("quorate: the answer has more than 256 MiB: ask with ?limit= or ?filter=");
+  return Json(out.Take(), status);
+}
+
+// A large answer for which there is no room is not kept, but made again when there is.
+Status Call::Send(int status, const char* type, std::string body) {
+  if (!wrote_ && body.size() > net::kLargeAnswerBytes && !exchange_.HasRoom(net::AnswerSize::kLarge)) {
+    exchange_.WhenRoom(net::AnswerSize::kLarge, [again = Later(&Call::Run)] { again({}); });
+  } else {
+    exchange_.Respond({status, type, std::move(body), std::exchange(headers_, {})});
+  }
+  return {};
+}
+
+void Call::Finish(const Status& status) {
+  if (status.ok()) return;
+  const int code = HttpStatusOf(status.code());
+  api.counts().denied += code == 403 ? 1 : 0;
+  api.counts().failed += code == 500 ? 1 : 0;
+  Header("X-Content-Type-Options", "nosniff");
+  exchange_.Respond({.status = code, .body = status.message(), .headers = std::exchange(headers_, {})});
+}
+
+}  // namespace quorate::frontend::consul

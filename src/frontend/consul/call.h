@@ -1,0 +1,77 @@
+// Call: one request on its way: read barrier, token, handler; then its answer, its write, or its wait.
+//
+// Made by Api, and ends with its exchange. Thread rule: the group's executor thread. What answers returns ok, so that a
+// handler can end with it.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "coord/consul/indexes.h"
+#include "frontend/consul/api.h"
+#include "frontend/consul/output.h"
+#include "frontend/consul/request.h"
+#include "frontend/consul/routes.h"
+#include "frontend/consul/texts.h"
+
+namespace quorate::frontend::consul {
+
+class Call final : public std::enable_shared_from_this<Call>, private Waits::Waiter {
+ public:
+  using Then = std::function<Status(Call&, const Outcome&)>;
+
+  Call(Api& of, const Route& route, net::HttpExchange& exchange) : api(of), route_(route), exchange_(exchange) {}
+  ~Call() override;
+  void Start(const Status& read, bool cache_hit);
+
+  const Store& store() const { return api.group().store(); }
+  const Options& options() const { return api.options(); }
+  const Rights& rights() const { return *rights_; }
+  const std::string& node() const { return request.node.empty() ? options().node : request.node; }  // the agent's
+  std::string peer() const { return exchange_.peer(); }
+  Status Need(Level level, Resource resource, std::string_view name = {}) const;
+  Status LimitBody(std::uint64_t bytes_max, const char* setting) const;
+
+  // True: the handler returns, and runs again. Else the answer will bear the topics' index.
+  bool Blocks(About about, std::string_view name = {}) { return Blocks({TopicOf(about, name)}); }
+  bool Blocks(const Texts& topics);
+  bool Blocks(Index index, const Texts& topics, bool as_prefixes);
+  bool Awaits(const Texts& topics, bool as_prefixes = false);  // their next change, unless the time is over
+  bool Confirms();  // of a blind route that finds that it reads: the same, for a barrier
+
+  Status Propose(const Operations& operations, Then then);
+  Status Write(const Operations& operations, Then then);  // a failure is the answer
+  static Status SayTrue(Call& call, const Outcome&) { return call.Json("true"); }
+  static Status SayNothing(Call& call, const Outcome&) { return call.Send(200); }
+  static Then SayId(std::string id);
+  std::function<void(const Status&)> Later(std::function<Status(Call&)> then);
+
+  void Header(const char* name, std::string value);
+  void LeaderHeaders();
+  void IndexHeaders(Index index);
+  Status Json(std::string json, int status = 200);
+  Status Json(Output& out, int status = 200);
+  Status Send(int status, const char* type = "", std::string body = {});
+
+  Api& api;
+  Request request;
+
+ private:
+  void OnWoken() override;
+  Status Vet() const;
+  bool MayBeStale() const;
+  Status Admit();
+  Status Run();
+  Status RunConfirmed();
+  void Finish(const Status& status);
+
+  const Route& route_;
+  net::HttpExchange& exchange_;
+  std::shared_ptr<const Rights> rights_;
+  net::HttpHeaders headers_;
+  env::TimerId timer_ = 0;
+  bool cache_hit_ = false, confirmed_ = false, over_ = false, wrote_ = false;
+};
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,267 @@
+// /v1/catalog and /v1/health.
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "frontend/consul/call.h"
+#include "frontend/consul/filter.h"
+#include "frontend/consul/nearness.h"
+#include "frontend/consul/parse.h"
+#include "frontend/consul/show.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+// ---- writing
+
+Status AddNodeTo(Operations* operations, const Call& call, Node node, bool skip_update) {
+  RETURN_IF_ERROR(CompleteNode(call.options(), &node));
+  if (node.datacenter != call.options().datacenter) return Error("No path to datacenter");
+  if (node.address.empty() && !skip_update) return Error("Must provide address if SkipNodeUpdate is not set");
+  if (!call.rights().Changes(call.store(), node)) {  // then it must stay as it is
+    const Node* has = call.store().Find<Node>(KeyOf(node));
+    if (has == nullptr) return Denied();
+    node.create_index = has->create_index;
+    node.modify_index = has->modify_index;
+    return skip_update || Pack(node).bytes == Pack(*has).bytes ? Status() : Denied();
+  }
+  operations->push_back(Op(skip_update ? Verb::kAdd : Verb::kSet, node));
+  return {};
+}
+
+Status AddCheckTo(Operations* operations, const Call& call, Check check, const Service& with) {
+  if (check.node.empty()) check.node = with.node;
+  if (check.id.empty()) check.id = check.name;
+  if (check.type.empty()) check.type = TypeOf(check.definition);
+  if (check.node != with.node)
+    return Error("check node " + Quote(check.node) + " does not match node " + Quote(with.node));
+  if (check.service_id == with.id) {
+    check.service_name = with.name;
+  } else if (call.options().acl.enabled && !check.service_id.empty() &&
+             call.store().Find<Service>(OnNode(check.node, check.service_id)) == nullptr) {
+    return Error("Unknown service '" + check.service_id + "' for check '" + check.id + "'");
+  }
+  if (!call.rights().Changes(call.store(), check)) return Denied();
+  operations->push_back(Op(Verb::kSet, check));
+  return {};
+}
+
+Status RegisterInCatalog(Call& call) {
+  Input in(call.request.body);
+  const Node node = ParseNode(in.root());
+  const bool skip_update = in["SkipNodeUpdate"].Flag();
+  Service service = ParseService(in["Service"]);
+  service.node = node.name;
+  RefuseMesh(in["Service"]);
+  std::vector<Check> checks;
+  for (const Value& check : ChecksIn(in.root())) checks.push_back(ParseCheck(check));
+  if (in["Check"]) checks.push_back(ParseCheck(in["Check"]));
+  RETURN_IF_ERROR(in.status());
+  Operations operations;
+  RETURN_IF_ERROR(AddNodeTo(&operations, call, node, skip_update));
+  if (in["Service"]) {
+    RETURN_IF_ERROR(CompleteService(&service));
+    if (!call.rights().Changes(call.store(), service)) return Denied();
+    operations.push_back(Op(Verb::kSet, service));
+  }
+  const std::size_t first_check = operations.size();
+  for (Check& check : checks) RETURN_IF_ERROR(AddCheckTo(&operations, call, std::move(check), service));
+  if (operations.empty()) return call.Json("true");
+  return call.Propose(operations, [first_check, name = node.name](Call& same, const Outcome& outcome) {
+    if (outcome.failures.empty()) return same.Json("true");
+    const Failure& first = outcome.failures[0];
+    return Error(first.operation < first_check ? "failed inserting node: " + first.text
+                                               : "failed inserting check: " + first.text + " on node " + Quote(name));
+  });
+}
+
+template <class Record>
+Status DeregisterPart(Call& call, const std::string& kind, const Record& part) {
+  if (!call.rights().Changes(call.store(), Node{part.node})) {
+    const Record* has = call.store().Find<Record>(KeyOf(part));
+    if (has == nullptr) return Error("Unknown " + kind + " '" + part.id + "'");
+    if (!call.rights().Changes(call.store(), *has)) return Denied();
+  }
+  return call.Write({Op(Verb::kDelete, part)}, Call::SayTrue);
+}
+
+Status DeregisterFromCatalog(Call& call) {
+  Input in(call.request.body);
+  const std::string node = ParseName(in["Node"]), service = ParseName(in["ServiceID"]),
+                    check = ParseName(in["CheckID"]);
+  const std::string datacenter = in["Datacenter"].Text();
+  RETURN_IF_ERROR(in.status());
+  if (!datacenter.empty() && datacenter != call.options().datacenter) return Error("No path to datacenter");
+  if (node.empty()) return Error("Must provide node");
+  if (!service.empty()) return DeregisterPart(call, "service", Service{node, service});
+  if (!check.empty()) return DeregisterPart(call, "check", Check{node, check});
+  return call.rights().Changes(call.store(), Node{node}) ? call.Write({Op(Verb::kDelete, Node{node})}, Call::SayTrue)
+                                                         : Denied();
+}
+
+// ---- reading
+
+Pairs WantedMeta(const Request& request) {
+  Pairs wanted;
+  for (const std::string& text : request.All("node-meta")) {
+    const std::size_t colon = text.find(':');
+    wanted.push_back({text.substr(0, colon), colon == text.npos ? "" : text.substr(colon + 1)});
+  }
+  return wanted;
+}
+
+Texts WithNodesIfAsked(const Request& request, std::string topic) {
+  Texts topics{std::move(topic)};
+  if (request.Has("node-meta")) topics.push_back(TopicOf(About::kNodes));
+  return topics;
+}
+
+// Every list is one of instances, of which a part is shown: so all take ?node-meta=, ?filter= and ?near= alike.
+using Shower = void (*)(Output&, const Instance&);
+Status AnswerList(Call& call, const Texts& topics, Shower show, const std::function<std::vector<Instance>()>& gather) {
+  const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), show);
+  if (!filter.ok() || call.Blocks(topics)) return filter.status();
+  const Pairs meta = WantedMeta(call.request);
+  std::vector<Instance> items = gather();
+  std::erase_if(items, [&](const Instance& item) {
+    return item.node == nullptr || !HasAll(item.node->meta, meta) || !filter->Passes(item, show);
+  });
+  const std::string& near = call.request["near"];
+  SortByNearness(call.store(), near == "_agent" ? call.node() : near, &items);
+  Output out;
+  out.Array();
+  for (const Instance& item : items) show(out, item);
+  return call.Json(out);
+}
+
+Status ListNodes(Call& call) {
+  const Shower show = [](Output& out, const Instance& item) { Show(out, *item.node); };
+  return AnswerList(call, {TopicOf(About::kNodes)}, show, [&call] {
+    std::vector<Instance> items;
+    for (const Node& node : call.store().All<Node>()) {
+      if (call.rights().Reads(Resource::kNode, node.name)) items.push_back({&node, nullptr, {}});
+    }
+    return items;
+  });
+}
+
+Status ListInstances(Call& call, Shower show, bool only_passing) {
+  return AnswerList(call, {TopicOf(About::kService, call.request.name)}, show, [&] {
+    const Texts tags = call.request.All("tag");
+    std::vector<Instance> items = InstancesOf(call.store(), call.request.name);
+    std::erase_if(items, [&](const Instance& item) {
+      const auto lacks = [&item](const std::string& tag) { return !HasTag(*item.service, tag); };
+      const auto fails = [](const Check* check) { return check->status != kPassing; };
+      return !call.rights().Sees(item) || std::ranges::any_of(tags, lacks) ||
+             (only_passing && std::ranges::any_of(item.checks, fails));
+    });
+    return items;
+  });
+}
+
+Status ListHealthOfService(Call& call) {
+  const std::string& text = call.request["passing"];
+  const Result<bool> passing = text.empty() ? call.request.Has("passing") : ParseSwitch(text);
+  const Shower show = [](Output& out, const Instance& item) { Show(out, item); };
+  return passing.ok() ? ListInstances(call, show, *passing) : BadRequest("Invalid value for ?passing");
+}
+
+Status ListChecks(Call& call, const Texts& topics, Store::Range<Check> checks, std::string_view status = "any") {
+  const Shower show = [](Output& out, const Instance& item) { Show(out, *item.checks[0]); };
+  return AnswerList(call, topics, show, [&] {
+    std::vector<Instance> items;
+    for (const Check& check : checks) {
+      if ((status == "any" || status == check.status) && call.rights().Sees(check))
+        items.push_back({call.store().Find<Node>(Lower(check.node)), nullptr, {&check}});
+    }
+    return items;
+  });
+}
+
+template <About kAbout, By kBy>
+Status ListChecksOf(Call& call) {
+  return ListChecks(call, {TopicOf(kAbout, call.request.name)},
+                    call.store().Linked<Check>(kBy, Lower(call.request.name)));
+}
+
+Status ListChecksInState(Call& call) {
+  return ListChecks(call, WithNodesIfAsked(call.request, TopicOf(About::kChecks)), call.store().All<Check>(),
+                    call.request.name);
+}
+
+Status ListServiceNames(Call& call) {
+  const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), ShowFlat);
+  if (!filter.ok() || call.Blocks(WithNodesIfAsked(call.request, TopicOf(About::kServices)))) return filter.status();
+  const Pairs meta = WantedMeta(call.request);
+  std::map<std::string_view, std::set<std::string_view>> tags_by_name;
+  for (const Service& service : call.store().All<Service>()) {
+    const Instance one{call.store().Find<Node>(Lower(service.node)), &service, {}};
+    if (one.node == nullptr || !HasAll(one.node->meta, meta) || !filter->Passes(one, ShowFlat)) continue;
+    tags_by_name[service.name].insert(service.tags.begin(), service.tags.end());
+  }
+  Output out;
+  out.Object();
+  for (const auto& [name, tags] : tags_by_name) {
+    if (call.rights().Reads(Resource::kService, name)) out.Key(name).List({}, Texts(tags.begin(), tags.end()));
+  }
+  return call.Json(out);
+}
+
+Status ShowNodeWithServices(Call& call, bool as_list) {
+  const auto show = [](Output& out, const Service& service) { Show(out, service); };
+  const Result<Filter> filter = Filter::Of(call.request["filter"], *Specimen().service, show);
+  const std::string name = Lower(call.request.name);
+  const Node* node = call.store().Find<Node>(name);
+  if (node == nullptr) node = call.store().Linked<Node>(By::kName, name).first();
+  Texts topics{TopicOf(About::kNode, node == nullptr ? name : node->name)};
+  if (IsUuid(name)) topics.push_back(TopicOf(About::kNodes));
+  if (!filter.ok() || call.Blocks(topics)) return filter.status();
+  if (node == nullptr || !call.rights().Reads(Resource::kNode, node->name))
+    return call.Json(as_list ? R"({"Node":null,"Services":null})" : "null");
+  Output out;
+  Show(out.Object().Key("Node"), *node);
+  const auto services = call.store().Linked<Service>(By::kNode, KeyOf(*node));
+  if (as_list && services.empty() && call.request["filter"].empty()) return call.Json(out.Raw("Services", "null"));
+  as_list ? out.Array("Services") : out.Object("Services");
+  for (const Service& service : services) {
+    if (call.rights().Reads(Resource::kService, service.name) && filter->Passes(service, show))
+      Show(as_list ? out : out.Key(service.id), service);
+  }
+  return call.Json(out);
+}
+
+Status ListDatacenters(Call& call) {
+  return call.Json(Output().List({}, {call.options().datacenter}));
+}
+
+// Who asks for a service's proxies is told the truth.
+Status ListNoProxies(Call& call) {
+  return call.Blocks(About::kService, call.request.name) ? Status() : call.Json("[]");
+}
+
+}  // namespace
+
+Routes CatalogRoutes() {
+  constexpr unsigned kList = Route::kDiscovery;
+  constexpr const char* kService = "Missing service name";
+  constexpr const char* kNode = "Missing node name";
+  return {
+      {"PUT", "/v1/catalog/register", RegisterInCatalog, Route::kBlind},
+      {"PUT", "/v1/catalog/deregister", DeregisterFromCatalog, Route::kBlind},
+      {"GET", "/v1/catalog/datacenters", ListDatacenters, Route::kLocal | Route::kOpen},
+      {"GET", "/v1/catalog/nodes", ListNodes, kList},
+      {"GET", "/v1/catalog/services", ListServiceNames, kList},
+      {"GET", "/v1/catalog/service/", [](Call& call) { return ListInstances(call, ShowFlat, false); }, kList, kService},
+      {"GET", "/v1/catalog/node/", [](Call& call) { return ShowNodeWithServices(call, false); }, kList, kNode},
+      {"GET", "/v1/catalog/node-services/", [](Call& call) { return ShowNodeWithServices(call, true); }, kList, kNode},
+      {"GET", "/v1/catalog/connect/", ListNoProxies, kList, kService},
+      {"GET", "/v1/health/service/", ListHealthOfService, kList, kService},
+      {"GET", "/v1/health/node/", ListChecksOf<About::kNodeChecks, By::kNode>, kList, kNode},
+      {"GET", "/v1/health/checks/", ListChecksOf<About::kService, By::kName>, kList, kService},
+      {"GET", "/v1/health/state/", ListChecksInState, kList, "Missing check state"},
+      {"GET", "/v1/health/connect/", ListNoProxies, kList, kService},
+      {"GET", "/v1/health/ingress/", ListNoProxies, kList, kService},
+  };
+}
+
+}  // namespace quorate::frontend::consul

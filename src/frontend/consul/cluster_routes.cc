@@ -1,0 +1,268 @@
+// What the cluster says of itself: /v1/status, /v1/operator, the rest of /v1/agent; and what is not here.
+#include <algorithm>
+
+#include "frontend/consul/call.h"
+#include "frontend/consul/nearness.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::uint64_t kSerfAlive = 1, kSerfFailed = 4;
+
+std::string AddressOf(const Member& member) {
+  return (member.host.find(':') == std::string::npos ? member.host : "[" + member.host + "]") + ":" +
+         std::to_string(member.port);
+}
+
+// Clients take a leader for the sign that all is ready.
+std::string LeaderAddress(Api& api) {
+  for (const Member& member : api.group().members()) {
+    if (member.id == api.group().view().leader && api.roster().enrolled()) return AddressOf(member);
+  }
+  return {};
+}
+
+Status ListPeers(Call& call) {
+  Texts peers;
+  for (const Member& member : call.api.group().members()) {
+    if (member.voter) peers.push_back(AddressOf(member));
+  }
+  return call.Json(Output().List({}, peers));
+}
+
+// ---- the agent
+
+// One of the cluster, or with no id a host of `quorate agent`.
+void ShowMember(Output& out, const Call& call, const Member& member, const std::string& suffix = {}) {
+  const Node* node = call.store().Find<Node>(Lower(member.name));
+  out.Object()
+      .Text("Name", member.name + suffix)
+      .Text("Addr", node == nullptr ? member.host : node->address)
+      .Number("Port", member.port);
+  out.Object("Tags").Text("build", std::string(kConsulVersion) + ":quorate").Text("dc", call.options().datacenter);
+  out.Text("id", node == nullptr ? NodeIdOf(member.name) : node->id).Text("port", std::to_string(member.port));
+  out.Text("role", member.id ? "consul" : "node").Text("segment", "").Text("vsn", "2").End();
+  out.Number("Status", member.alive ? kSerfAlive : kSerfFailed);
+  out.Number("ProtocolMin", 1).Number("ProtocolMax", 5).Number("ProtocolCur", 2);
+  out.Number("DelegateMin", 2).Number("DelegateMax", 5).Number("DelegateCur", 4).End();
+}
+
+std::vector<Member> MembersAndAgents(const Call& call) {
+  std::vector<Member> all = call.api.group().members();
+  for (const Node& node : call.store().All<Node>()) {
+    const Check* pulse = call.store().Find<Check>(OnNode(node.name, kSerfHealth));
+    if (pulse != nullptr && pulse->by_agent)
+      all.push_back({{}, node.name, node.address, 0, false, pulse->status != kCritical});
+  }
+  return all;
+}
+
+Status ListMembers(Call& call) {
+  const bool wan = !call.request["wan"].empty();
+  Output out;
+  out.Array();
+  for (const Member& member : wan ? call.api.group().members() : MembersAndAgents(call)) {
+    if (call.rights().Reads(Resource::kNode, member.name))
+      ShowMember(out, call, member, wan ? "." + call.options().datacenter : "");
+  }
+  return call.Json(out);
+}
+
+void ShowStats(Output& out, const Call& call, const Member& self) {
+  const Group::View view = call.api.group().view();
+  const bool leads = self.id && view.leader == self.id;
+  const std::string index = std::to_string(view.index);
+  out.Object("Stats").Object("build").Text("revision", "quorate").Text("version", kConsulVersion).End();
+  out.Object("consul").Text("acl", call.options().acl.enabled ? "enabled" : "disabled").Text("known_datacenters", "1");
+  out.Text("leader", leads ? "true" : "false")
+      .Text("leader_addr", LeaderAddress(call.api))
+      .Text("server", self.id ? "true" : "false")
+      .End();
+  out.Object("raft").Text("applied_index", index).Text("commit_index", index).Text("last_log_index", index);
+  out.Text("state", leads ? "Leader" : "Follower").Text("term", std::to_string(view.term)).End().End();
+}
+
+Status ShowSelf(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAgent, call.node()));
+  const Options& options = call.options();
+  const Node* known = call.store().Find<Node>(Lower(call.node()));
+  const Node node = known == nullptr ? Node{call.node(), NodeIdOf(call.node()), options.address} : *known;
+  const std::vector<Member> members = call.api.group().members();
+  const auto member = std::ranges::find(members, node.name, &Member::name);
+  const Member self = member == members.end() ? Member{{}, node.name, node.address} : *member;
+  Output out;
+  const auto begin = [&](const char* name) -> Output& {
+    return out.Object(name)
+        .Text("Datacenter", options.datacenter)
+        .Text("NodeName", node.name)
+        .Text("NodeID", node.id)
+        .Text("Revision", "quorate")
+        .Text("Version", kConsulVersion);
+  };
+  out.Object();
+  begin("Config").Flag("Server", member != members.end()).End();
+  begin("DebugConfig").Flag("ServerMode", member != members.end()).Flag("ACLsEnabled", options.acl.enabled);
+  out.Text("ACLDefaultPolicy", options.acl.allow ? "allow" : "deny")
+      .Text("AdvertiseAddrLAN", node.address)
+      .Flag("ConnectEnabled", false);
+  out.Number("KVMaxValueSize", options.value_bytes_max)
+      .Text("PrimaryDatacenter", options.datacenter)
+      .Text("SessionTTLMin", DurationText(options.session_ttl_min_ns))
+      .End();
+  ShowMember(out.Raw("Coord", kNowhere).Key("Member"), call, self);
+  ShowStats(out, call, self);
+  return call.Json(out.Map("Meta", node.meta, "{}"));
+}
+
+Status ShowMetrics(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAgent, call.node()));
+  const std::string text = call.api.group().metrics();
+  if (call.request["format"] == "prometheus") return call.Send(200, "text/plain; version=0.0.4; charset=utf-8", text);
+  Output out;
+  out.Object().Text("Timestamp", FormatTime(call.api.group().clock.WallNs())).Array("Gauges");
+  for (std::size_t at = 0, end = 0; (end = text.find('\n', at)) != text.npos; at = end + 1) {
+    const std::size_t blank = text.rfind(' ', end);
+    if (text[at] != '#')
+      out.Object()
+          .Text("Name", text.substr(at, blank - at))
+          .Raw("Value", text.substr(blank + 1, end - blank - 1))
+          .Raw("Labels", "{}")
+          .End();
+  }
+  return call.Json(out.End().Raw("Points", "[]").Raw("Counters", "[]").Raw("Samples", "[]"));
+}
+
+// Only the default token is of use: members need none among themselves.
+Status SetAgentToken(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAgent, call.options().node));
+  Input in(call.request.body);
+  std::string secret = in["Token"].Text();
+  RETURN_IF_ERROR(in.status());
+  const std::string& kind = call.request.name;
+  if (kind == "default" || kind == "acl_token") {
+    if (!call.request.node.empty()) return NotHere("an agent's token is set when it starts");
+    call.api.authority().SetDefaultToken(std::move(secret));
+    return call.Send(200);
+  }
+  for (const std::string name : {"agent", "agent_master", "replication"}) {
+    if (kind == name || kind == "acl_" + name + "_token") return call.Send(200);
+  }
+  return Status::NotFound("Token " + Quote(kind) + " is unknown");
+}
+
+Status Join(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAgent, call.node()));
+  for (const Member& member : MembersAndAgents(call)) {
+    if (call.request.name == member.host || call.request.name == AddressOf(member)) return call.Send(200);
+  }
+  return NotHere("there is no gossip to join: use `quorate member add`, or `quorate agent`");
+}
+
+Status ForceLeave(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kOperator));
+  for (const Member& member : MembersAndAgents(call)) {
+    if (member.name != call.request.name) continue;
+    if (member.alive) return call.Send(200);
+    if (member.id) return NotHere("a member leaves by `quorate member remove`");
+    return call.Write({Op(Verb::kDelete, Node{member.name})}, Call::SayNothing);
+  }
+  return Error("agent: No node found with name '" + call.request.name + "'");
+}
+
+// ---- the operator
+
+Status ShowRaft(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
+  const Group::View view = call.api.group().view();
+  Output out;
+  out.Object().Array("Servers");
+  for (const Member& member : call.api.group().members()) {
+    out.Object().Text("ID", NodeIdOf(member.name)).Text("Node", member.name).Text("Address", AddressOf(member));
+    out.Flag("Leader", member.id == view.leader).Text("ProtocolVersion", "3").Flag("Voter", member.voter).End();
+  }
+  return call.Json(out.End().Number("Index", view.index));
+}
+
+Status RemovePeer(Call& call) {
+  const bool by_id = call.request.Has("id");
+  if (by_id == call.request.Has("address")) {
+    return BadRequest(
+        by_id ? "Bad request: Must specify only one of ?id or ?address"
+              : "Bad request: Must specify either ?id with the server's ID or ?address with IP:port of peer to remove");
+  }
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kOperator));
+  const std::string how = by_id ? "id" : "address";
+  for (const Member& member : call.api.group().members()) {
+    if (call.request[how] != (by_id ? NodeIdOf(member.name) : AddressOf(member))) continue;
+    if (!call.options().removes_members) return NotHere("the members of a space are placed by the cluster");
+    call.api.group().RemoveMember(member.id, call.Later([](Call& same) { return same.Send(200); }));
+    return {};
+  }
+  return Error(how + " " + Quote(call.request[how]) + " was not found in the Raft configuration");
+}
+
+Status ShowAutopilotHealth(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
+  const std::vector<Member> members = call.api.group().members();
+  const bool healthy = std::ranges::all_of(members, &Member::alive);
+  const std::int64_t quorum = std::ranges::count(members, true, &Member::voter) / 2 + 1;
+  const std::int64_t there = std::ranges::count_if(members, [](const Member& one) { return one.voter && one.alive; });
+  Output out;
+  out.Object().Flag("Healthy", healthy).Signed("FailureTolerance", std::max(there, quorum) - quorum).Array("Servers");
+  for (const Member& member : members) {
+    out.Object().Text("ID", NodeIdOf(member.name)).Text("Name", member.name).Text("Address", AddressOf(member));
+    out.Text("SerfStatus", member.alive ? "alive" : "failed").Text("Version", kConsulVersion);
+    out.Flag("Leader", member.id == call.api.group().view().leader)
+        .Flag("Healthy", member.alive)
+        .Flag("Voter", member.voter)
+        .End();
+  }
+  return call.Json(out, healthy ? 200 : 429);
+}
+
+// What this cluster does, in autopilot's words: nobody is removed for being dead, and who has caught up votes.
+Status ShowAutopilot(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
+  Output out;
+  out.Object()
+      .Flag("CleanupDeadServers", false)
+      .Text("LastContactThreshold", "0s")
+      .Number("MaxTrailingLogs", 1'000)
+      .Number("MinQuorum", 0);
+  out.Text("ServerStabilizationTime", "0s").Text("RedundancyZoneTag", "").Flag("DisableUpgradeMigration", false);
+  return call.Json(out.Text("UpgradeVersionTag", "").Number("CreateIndex", 1).Number("ModifyIndex", 1));
+}
+
+Status Absent(Call&) {
+  return NotHere("this part of Consul is not here; docs/compat/consul.md says what to use");
+}
+
+}  // namespace
+
+Routes ClusterRoutes() {
+  constexpr unsigned kAnybody = Route::kLocal | Route::kOpen;
+  Routes routes{
+      {"GET", "/v1/status/leader", [](Call& call) { return call.Json(Output().Text({}, LeaderAddress(call.api))); },
+       kAnybody},
+      {"GET", "/v1/status/peers", ListPeers, kAnybody},
+      {"GET", "/v1/agent/self", ShowSelf, Route::kLocal},
+      {"GET", "/v1/agent/members", ListMembers, Route::kLocal},
+      {"GET", "/v1/agent/metrics", ShowMetrics, Route::kLocal},
+      {"PUT", "/v1/agent/token/", SetAgentToken, Route::kOfAcls},
+      {"PUT", "/v1/agent/join/", Join},
+      {"PUT", "/v1/agent/force-leave/", ForceLeave},
+      {"GET", "/v1/operator/raft/configuration", ShowRaft},
+      {"DELETE", "/v1/operator/raft/peer", RemovePeer},
+      {"GET", "/v1/operator/autopilot/health", ShowAutopilotHealth},
+      {"GET", "/v1/operator/autopilot/configuration", ShowAutopilot},
+  };
+  for (const char* path :
+       {"/v1/agent/connect/", "/v1/connect/", "/v1/config", "/v1/config/", "/v1/discovery-chain/",
+        "/v1/catalog/gateway-services/", "/v1/agent/leave", "/v1/agent/reload", "/v1/agent/monitor", "/v1/agent/host",
+        "/v1/operator/keyring", "/v1/operator/autopilot/configuration", "/v1/acl/"}) {
+    routes.push_back({"", path, Absent, kAnybody});
+  }
+  return routes;
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,72 @@
+// /v1/coordinate.
+#include <array>
+#include <charconv>
+
+#include "frontend/consul/call.h"
+#include "frontend/consul/nearness.h"
+#include "frontend/consul/parse.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+std::string RealText(double number) {
+  std::array<char, 32> digits{};
+  return {digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr};
+}
+
+Status UpdateCoordinate(Call& call) {
+  Input in(call.request.body);
+  const std::string node = ParseName(in["Node"]);
+  const Coordinate given(in["Coord"]);
+  RETURN_IF_ERROR(in.status());
+  if (given.place.size() != Coordinate::kDimensions) return Error("incompatible coordinate");
+  if (!call.rights().Changes(call.store(), Node{node})) return Denied();
+  if (call.store().Find<Node>(Lower(node)) == nullptr) return call.Send(200);
+  Output out;
+  out.Object().Array("Vec");
+  for (const double part : given.place) out.Raw({}, RealText(part));
+  out.End()
+      .Raw("Error", RealText(given.error))
+      .Raw("Adjustment", RealText(given.adjustment))
+      .Raw("Height", RealText(given.height));
+  return call.Write({Op(Verb::kSet, Note{kCoordinateNote + node, out.Take()})}, Call::SayNothing);
+}
+
+Status ListCoordinates(Call& call) {
+  if (call.Blocks(About::kNotes)) return {};
+  const std::string asked = Lower(call.request.name);
+  bool found = asked.empty();
+  Output out;
+  out.Array();
+  for (const Note& note : call.store().All<Note>(kCoordinateNote + asked)) {
+    const std::string node = note.id.substr(std::string_view(kCoordinateNote).size());
+    Input coordinate(note.text);  // a restore brings any text
+    if ((!asked.empty() && Lower(node) != asked) || !coordinate.root() || !call.rights().Reads(Resource::kNode, node))
+      continue;
+    out.Object().Text("Node", node).Text("Segment", "").Raw("Coord", coordinate.root().raw()).End();
+    found = true;
+  }
+  return found ? call.Json(out) : call.Send(404);
+}
+
+Status ListAreas(Call& call) {
+  const std::string& datacenter = call.options().datacenter;
+  Output out;
+  out.Array().Object().Text("Datacenter", datacenter).Text("AreaID", "wan").Array("Coordinates");
+  for (const Member& member : call.api.group().members())
+    out.Object().Text("Node", member.name + "." + datacenter).Text("Segment", "").Raw("Coord", kNowhere).End();
+  return call.Json(out);
+}
+
+}  // namespace
+
+Routes CoordinateRoutes() {
+  return {
+      {"PUT", "/v1/coordinate/update", UpdateCoordinate},
+      {"GET", "/v1/coordinate/nodes", ListCoordinates},
+      {"GET", "/v1/coordinate/node/", ListCoordinates, 0, "Missing node name"},
+      {"GET", "/v1/coordinate/datacenters", ListAreas, Route::kLocal | Route::kOpen},
+  };
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,194 @@
+#include "frontend/consul/filter.h"
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "frontend/consul/cursor.h"
+#include "frontend/consul/input.h"
+#include "frontend/consul/pattern.h"
+#include "frontend/consul/texts.h"
+
+namespace quorate::frontend::consul {
+
+struct Expression {
+  enum class Is : std::uint8_t { kEqual, kIn, kEmpty, kMatch, kAll, kAny };
+  Is is = Is::kAll;
+  bool negated = false;
+  std::vector<Expression> parts = {};  // of the last two
+  Texts selector = {};
+  bool of_field = false;  // and not of a map's key: where it is not shown, it is empty
+  std::string value = {};
+  std::optional<Pattern> pattern = {};
+};
+
+namespace {
+
+using Is = Expression::Is;
+constexpr int kFilterDepthMax = 32;
+constexpr int kComparisonsMax = 256;
+
+std::optional<Value> MemberOf(Value object, std::string_view name) {
+  for (const auto& [key, value] : object.Members()) {
+    if (key == name) return value;
+  }
+  return std::nullopt;
+}
+
+std::string Dotted(std::span<const std::string> selector) {
+  std::string text;
+  for (const std::string& part : selector) text.append(text.empty() ? "" : ".").append(part);
+  return text;
+}
+
+class FilterParser {
+ public:
+  FilterParser(Cursor& in, Value specimen) : in_(in), specimen_(specimen) {}
+
+  Expression Alternatives(int depth) {
+    Expression any{Is::kAny};
+    do {
+      Expression& all = any.parts.emplace_back();
+      do {
+        all.parts.push_back(Operand(depth));
+      } while (in_.TakeWord("and"));
+    } while (in_.TakeWord("or"));
+    return any;
+  }
+
+ private:
+  Expression Operand(int depth) {
+    if (depth > kFilterDepthMax || ++operands_ > kComparisonsMax) in_.Fail("the expression is too large");
+    if (in_.TakeWord("not")) return {Is::kAll, true, {Operand(depth + 1)}};
+    if (!in_.Take("(")) return Comparison();
+    Expression inner = Alternatives(depth + 1);
+    in_.Expect(")");
+    return inner;
+  }
+
+  // A value that stands bare looks like a selector.
+  Texts Term() {
+    Texts parts{in_.Text("-")};
+    for (;;) {
+      if (in_.Take(".")) {
+        parts.push_back(in_.Word("-"));
+      } else if (in_.Take("[")) {
+        parts.push_back(in_.Text());
+        in_.Expect("]");
+      } else {
+        return parts;
+      }
+    }
+  }
+
+  Expression Comparison() {
+    Expression one{.is = Is::kIn, .selector = Term()};
+    const bool is = in_.TakeWord("is");
+    const bool differs = !is && in_.Take("!=");
+    one.negated = differs || in_.TakeWord("not");
+    if (is) {
+      one.is = Is::kEmpty;
+      in_.Expect("empty");
+    } else if (!differs && in_.TakeWord("in")) {
+      one.value = Dotted(std::exchange(one.selector, Term()));
+    } else {
+      if (differs || (!one.negated && in_.Take("=="))) {
+        one.is = Is::kEqual;
+      } else if (in_.TakeWord("matches")) {
+        one.is = Is::kMatch;
+      } else if (!in_.TakeWord("contains")) {
+        in_.Miss("==, !=, in, contains, matches or is");
+      }
+      one.value = Dotted(Term());
+    }
+    Validate(&one);
+    return one;
+  }
+
+  void Validate(Expression* one) {
+    Value at = specimen_;
+    for (std::size_t depth = 0; depth < one->selector.size(); ++depth) {
+      if (at.kind() == json::Kind::kArray) at = at.Items().front();
+      std::optional<Value> inner = MemberOf(at, one->selector[depth]);
+      one->of_field = inner.has_value();
+      if (!inner) inner = MemberOf(at, "*");
+      if (!inner)
+        return in_.Fail("Selector " + json::Quoted(Dotted(std::span(one->selector).first(depth + 1))) +
+                        " is not valid");
+      at = *inner;
+    }
+    const std::string of = " for selector " + json::Quoted(Dotted(one->selector));
+    const bool text = at.kind() == json::Kind::kString, many = at.kind() >= json::Kind::kArray;
+    if (!text && (one->is == Is::kMatch || many == (one->is == Is::kEqual))) {
+      constexpr const char* kNames[] = {"Equal", "In", "Is Empty", "Matches"};
+      return in_.Fail("Invalid match operator " + json::Quoted(kNames[static_cast<std::size_t>(one->is)]) + of);
+    }
+    if (!text && !many && !Coerce(at.kind(), &one->value))
+      return in_.Fail("Failed to coerce value " + json::Quoted(one->value) + of);
+    if (one->is == Is::kMatch && !one->pattern.emplace(one->value).fault().empty()) {
+      in_.Fail("Failed to compile regular expression " + json::Quoted(one->value) + ": " + one->pattern->fault());
+    }
+  }
+
+  static bool Coerce(json::Kind kind, std::string* value) {
+    if (kind == json::Kind::kNumber) return ParseUnsigned(value->substr(value->starts_with('-') ? 1 : 0)).ok();
+    const Result<bool> on = ParseSwitch(*value);
+    if (on.ok()) *value = *on ? "true" : "false";
+    return on.ok();
+  }
+
+  Cursor& in_;
+  Value specimen_;
+  int operands_ = 0;
+};
+
+bool Compares(const Expression& one, Value with) {
+  const bool text = with.kind() == json::Kind::kString;
+  switch (one.is) {
+    case Is::kEqual:
+      return text ? with.Text() == one.value : with.raw() == one.value;
+    case Is::kEmpty:
+      return !with || with.raw().size() == 2;
+    case Is::kMatch:
+      return one.pattern->Finds(with.Text());
+    default:
+      if (text) return with.Text().find(one.value) != std::string::npos;
+      return with.kind() == json::Kind::kArray ? std::ranges::count(with.List(), one.value) != 0
+                                               : MemberOf(with, one.value).has_value();
+  }
+}
+
+// Of a list on the way, any item will do.
+bool HoldsBelow(const Expression& one, Value at, std::size_t depth) {
+  if (depth == one.selector.size()) return Compares(one, at) != one.negated;
+  if (at.kind() == json::Kind::kArray)
+    return std::ranges::any_of(at.Items(), [&](Value item) { return HoldsBelow(one, item, depth); });
+  if (const std::optional<Value> inner = MemberOf(at, one.selector[depth])) return HoldsBelow(one, *inner, depth + 1);
+  return (one.is == Is::kEmpty || (one.is == Is::kEqual && one.of_field && one.value.empty())) != one.negated;
+}
+
+bool HoldsFor(const Expression& one, Value item) {
+  if (one.is < Is::kAll) return HoldsBelow(one, item, 0);
+  const auto holds = [item](const Expression& part) { return HoldsFor(part, item); };
+  return (one.is == Is::kAll ? std::ranges::all_of(one.parts, holds) : std::ranges::any_of(one.parts, holds)) !=
+         one.negated;
+}
+
+}  // namespace
+
+Result<Filter> Filter::Parse(std::string_view text, std::string_view specimen) {
+  Cursor in(text);
+  Input shape(specimen);
+  Filter filter;
+  filter.root_ = std::make_shared<const Expression>(FilterParser(in, shape.root()).Alternatives(0));
+  if (!in.AtEnd()) in.Miss("and, or, or the end");
+  if (!in.fault().empty()) return Error("Failed to create boolean expression evaluator: " + in.fault());
+  return filter;
+}
+
+bool Filter::Holds(std::string_view json) const {
+  return HoldsFor(*root_, Input(json).root());
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,169 @@
+#include "frontend/consul/input.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <map>
+
+#include "base/base64.h"
+#include "frontend/consul/texts.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+bool IsCalled(std::string_view quoted, const char* name) {
+  for (const unsigned char letter : quoted.substr(1, quoted.size() - 2)) {
+    if (letter == '_') continue;
+    if (*name == '\0' || std::tolower(letter) != std::tolower(*name)) return false;
+    ++name;
+  }
+  return *name == '\0';
+}
+
+}  // namespace
+
+Input::Input(std::string_view text) : document_{text, {}} {
+  std::size_t at = 0;
+  const json::Scanned scanned = json::ScanNext(&document_, &at, &error_);
+  if (scanned == json::Scanned::kNothing) error_ = "EOF";
+  if (scanned != json::Scanned::kValue) document_.nodes.clear();
+  asked_.resize(document_.nodes.size());
+}
+
+Status Input::status(const char* prefix) const {
+  return error_.empty() ? Status() : BadRequest(prefix + error_);
+}
+
+void Value::Fail(std::string why) const {
+  if (input_->error_.empty()) input_->error_ = std::move(why);
+}
+
+void Value::Mismatch(const char* type) const {
+  constexpr const char* kKinds[] = {"null", "bool", "bool", "number", "string", "array", "object"};
+  Fail(std::string("json: cannot unmarshal ") + kKinds[static_cast<std::size_t>(kind())] + " into Go " +
+       (*name_ == '\0' ? "value" : "struct field .") + name_ + " of type " + type);
+}
+
+bool Value::Is(json::Kind wanted, const char* type) const {
+  if (*this && kind() != wanted) Mismatch(type);
+  return kind() == wanted;
+}
+
+std::string_view Value::raw() const {
+  return given() ? input_->document_.TextOf(*node_) : std::string_view();
+}
+
+// Of an object the names; each one's value follows it.
+std::vector<std::uint32_t> Value::Children() const {
+  const std::vector<json::Node>& nodes = input_->document_.nodes;
+  const std::uint32_t to_value = kind() == json::Kind::kObject ? 1 : 0;
+  std::vector<std::uint32_t> children;
+  for (auto at = static_cast<std::uint32_t>(node_ - nodes.data()) + 1; at < node_->next; at = nodes[at + to_value].next)
+    children.push_back(at);
+  return children;
+}
+
+Value Value::operator[](const char* name) const {
+  Value found(input_, nullptr, name);
+  if (!Is(json::Kind::kObject, "struct")) return found;
+  const json::Document& document = input_->document_;
+  for (const std::uint32_t at : Children()) {
+    if (!IsCalled(document.TextOf(document.nodes[at]), name)) continue;
+    input_->asked_[at] = true;
+    found.node_ = &document.nodes[at + 1];
+  }
+  return found;
+}
+
+void Value::NoOthers(std::initializer_list<const char*> passed_over) const {
+  if (kind() != json::Kind::kObject) return;
+  for (const char* name : passed_over) (*this)[name];
+  const json::Document& document = input_->document_;
+  for (const std::uint32_t at : Children()) {
+    // Newer clients send the fields of newer servers, empty.
+    const std::string_view value = document.TextOf(document.nodes[at + 1]);
+    if (input_->asked_[at] || value == "null" || value == "\"\"" || value == "false" || value == "0") continue;
+    return Fail("json: unknown field " + std::string(document.TextOf(document.nodes[at])));
+  }
+}
+
+std::vector<Value> Value::Items() const {
+  std::vector<Value> items;
+  if (!Is(json::Kind::kArray, "slice")) return items;
+  for (const std::uint32_t at : Children()) items.push_back({input_, &input_->document_.nodes[at], name_});
+  return items;
+}
+
+std::vector<std::pair<std::string, Value>> Value::Members() const {
+  if (!Is(json::Kind::kObject, "map")) return {};
+  const json::Document& document = input_->document_;
+  std::map<std::string, Value> members;
+  for (const std::uint32_t at : Children()) {
+    members.insert_or_assign(json::Unescape(document.TextOf(document.nodes[at])),
+                             Value(input_, &document.nodes[at + 1], name_));
+  }
+  return {members.begin(), members.end()};
+}
+
+std::string Value::Text() const {
+  return Is(json::Kind::kString, "string") ? json::Unescape(raw()) : std::string();
+}
+
+std::string Value::Base64() const {
+  std::string bytes, error;
+  if (!DecodeBase64(Text(), &bytes, &error)) Fail(std::move(error));
+  return bytes;
+}
+
+bool Value::Flag() const {
+  return kind() != json::Kind::kFalse && Is(json::Kind::kTrue, "bool");
+}
+
+template <class Type>
+Type Value::Numeric(const char* type) const {
+  Type number = 0;
+  if (!Is(json::Kind::kNumber, type)) return number;
+  const auto [end, error] = std::from_chars(raw().begin(), raw().end(), number);
+  if (error != std::errc() || end != raw().end()) Mismatch(type);
+  return number;
+}
+
+std::int64_t Value::Number() const {
+  return Numeric<std::int64_t>("int");
+}
+
+std::uint64_t Value::Unsigned() const {
+  return Numeric<std::uint64_t>("uint64");
+}
+
+double Value::Real() const {
+  return Numeric<double>("float64");
+}
+
+std::uint64_t Value::Duration() const {
+  if (kind() != json::Kind::kString) return static_cast<std::uint64_t>(std::clamp(Real(), 0.0, 9e18));
+  if (raw() == "\"\"") return 0;
+  const Result<std::int64_t> ns = ParseGoDuration(Text());
+  if (!ns.ok()) Fail(ns.status().message());
+  return ns.ok() && *ns > 0 ? static_cast<std::uint64_t>(*ns) : 0;
+}
+
+std::int64_t Value::Time() const {
+  const std::optional<std::int64_t> ns = *this ? ParseTime(Text()) : 0;
+  if (!ns) Mismatch("time.Time");
+  return ns.value_or(0);
+}
+
+Texts Value::List() const {
+  Texts texts;
+  for (const Value& item : Items()) texts.push_back(item.Text());
+  return texts;
+}
+
+Pairs Value::Map() const {
+  Pairs pairs;
+  for (const auto& [name, value] : Members()) pairs.push_back({name, value.Text()});
+  return pairs;
+}
+
+}  // namespace quorate::frontend::consul

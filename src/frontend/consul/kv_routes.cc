@@ -1,0 +1,146 @@
+// /v1/kv.
+#include <algorithm>
+
+#include "frontend/consul/call.h"
+#include "frontend/consul/show.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+Status ReadNumber(const Request& request, const char* parameter, std::uint64_t* number) {
+  if (!request.Has(parameter)) return {};
+  const Result<std::uint64_t> read = ParseUnsigned(request[parameter]);
+  if (read.ok()) *number = *read;
+  return read.status();
+}
+
+Status AtMostOneOf(const Request& request, std::initializer_list<const char*> flags) {
+  if (std::ranges::count_if(flags, [&request](const char* flag) { return request.Has(flag); }) < 2) return {};
+  std::string given;
+  for (const char* flag : flags) {
+    if (request.Has(flag))
+      given.append(given.empty() ? "" : "&").append(flag).append("=").append(EscapeUrl(request[flag]));
+  }
+  return BadRequest("Conflicting flags: " + given);
+}
+
+struct Page {
+  std::vector<std::pair<std::string_view, const Entry*>> items;  // the name is the key, or its part up to a separator
+  std::string_view last;                                         // the key at which it ends; empty: there is no more
+};
+
+Page PageOf(const Call& call, const std::string& from, std::string_view separator, std::uint64_t limit) {
+  const std::string& prefix = call.request.name;
+  Page page;
+  for (const Entry& entry : call.store().All<Entry>(prefix, from)) {
+    if (!call.rights().Reads(Resource::kKey, entry.key)) continue;
+    std::string_view name = entry.key;
+    const std::size_t cut = separator.empty() ? name.npos : name.find(separator, prefix.size());
+    if (cut != name.npos) name = name.substr(0, cut + separator.size());
+    if (page.items.empty() || page.items.back().first != name) {
+      if (limit != 0 && page.items.size() == limit) return page;
+      page.items.emplace_back(name, &entry);
+    }
+    page.last = entry.key;
+  }
+  page.last = {};
+  return page;
+}
+
+Status ListKeys(Call& call) {
+  const Request& request = call.request;
+  if (call.options().acl.key_list_policy) RETURN_IF_ERROR(call.Need(Level::kList, Resource::kKey, request.name));
+  std::uint64_t limit = 0;
+  RETURN_IF_ERROR(ReadNumber(request, "limit", &limit));
+  const bool names = request.Has("keys");
+  const std::string from = request.Has("after") ? request["after"] + '\0' : "";
+  const Page page =
+      PageOf(call, from, names ? request[request.Has("separator") ? "separator" : "seperator"] : "", limit);
+  if (call.Blocks(IndexOfKeys(call.store(), request.name, from, page.last), {TopicOf(About::kKey, request.name)}, true))
+    return {};
+  if (page.items.empty() && !(names && request.name.empty())) return call.Send(404);
+  if (!page.last.empty()) call.Header("X-Quorate-After", EscapeUrl(page.last));
+  Output out;
+  out.Array();
+  for (const auto& [name, entry] : page.items) {
+    if (names) {
+      out.Text({}, name);
+    } else {
+      Show(out, *entry);
+    }
+  }
+  return call.Json(out);
+}
+
+Status GetKey(Call& call) {
+  const Request& request = call.request;
+  if (request.Has("keys") || request.Has("recurse")) return ListKeys(call);
+  if (request.name.empty()) return BadRequest("Missing key name");
+  RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kKey, request.name));
+  const Entry* entry = call.store().Find<Entry>(request.name);
+  if (entry != nullptr && request.index == 0) {
+    call.IndexHeaders(entry->modify_index);
+  } else if (call.Blocks(About::kKey, request.name)) {
+    return {};
+  }
+  if (entry == nullptr) return call.Send(404);
+  if (request.Has("raw")) {
+    call.Header("X-Content-Type-Options", "nosniff");
+    call.Header("Content-Security-Policy", "sandbox");
+    return call.Send(200, "text/plain", entry->value);
+  }
+  Output out;
+  Show(out.Array(), *entry);
+  return call.Json(out);
+}
+
+Status SayWhether(Call& call, const Outcome& outcome) {
+  if (!outcome.failures.empty())
+    return outcome.failures[0].declined ? call.Json("false") : Error(outcome.failures[0].text);
+  if (!outcome.results.empty() && call.request.Has("modify-index")) {
+    call.Header("X-Consul-ModifyIndex",
+                std::to_string(Unpack<Entry>(outcome.results[0]).value_or(Entry()).modify_index));
+  }
+  return call.Json("true");
+}
+
+Status PutKey(Call& call) {
+  Request& request = call.request;
+  RETURN_IF_ERROR(AtMostOneOf(request, {"acquire", "cas", "release"}));
+  const Verb verb = request.Has("cas")       ? Verb::kCas
+                    : request.Has("acquire") ? Verb::kLock
+                    : request.Has("release") ? Verb::kUnlock
+                                             : Verb::kSet;
+  Entry entry{.key = request.name, .session = request[verb == Verb::kLock ? "acquire" : "release"]};
+  RETURN_IF_ERROR(ReadNumber(request, "flags", &entry.flags));
+  RETURN_IF_ERROR(ReadNumber(request, "cas", &entry.modify_index));
+  RETURN_IF_ERROR(call.LimitBody(call.options().value_bytes_max, "kv_max_value_size"));
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kKey, entry.key));
+  if (verb == Verb::kLock && !entry.session.empty()) RETURN_IF_ERROR(CheckId("session", entry.session));
+  entry.value = std::move(request.body);
+  return call.Propose({Op(verb, entry)}, SayWhether);
+}
+
+Status DeleteKey(Call& call) {
+  const Request& request = call.request;
+  RETURN_IF_ERROR(AtMostOneOf(request, {"cas", "recurse"}));
+  Entry entry{request.name};
+  if (request.Has("recurse"))
+    return call.rights().WritesTree(entry.key) ? call.Propose({Op(Verb::kDeleteTree, entry)}, SayWhether) : Denied();
+  if (entry.key.empty()) return BadRequest("Missing key name");
+  RETURN_IF_ERROR(ReadNumber(request, "cas", &entry.modify_index));
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kKey, entry.key));
+  return call.Propose({Op(request.Has("cas") ? Verb::kDeleteCas : Verb::kDelete, entry)}, SayWhether);
+}
+
+}  // namespace
+
+Routes KvRoutes() {
+  return {
+      {"GET", "/v1/kv/", GetKey},
+      {"PUT", "/v1/kv/", PutKey, Route::kBlind | Route::kLarge, "Missing key name"},
+      {"DELETE", "/v1/kv/", DeleteKey, Route::kBlind},
+  };
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,128 @@
+#include "frontend/consul/output.h"
+
+#include "base/base64.h"
+#include "frontend/consul/texts.h"
+#include "frontend/json/utf8.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+bool NeedsNoEscape(char letter) {
+  return letter >= ' ' && letter <= '~' && letter != '"' && letter != '\\' && letter != '<' && letter != '>' &&
+         letter != '&';
+}
+
+// Returns how many bytes its first character has.
+std::size_t AppendEscaped(std::string_view text, std::string* out) {
+  constexpr std::string_view kShort = "\"\\\n\r\t", kLetters = "\"\\nrt";
+  const json::Utf8 first = json::DecodeUtf8(text);
+  if (const std::size_t at = kShort.find(text[0]); at != std::string_view::npos) {
+    *out += {'\\', kLetters[at]};
+  } else if (!first.valid || first.code < 0x7f || first.code == 0x2028 || first.code == 0x2029) {
+    out->append("\\u").append(HexOf(std::string{static_cast<char>(first.code >> 8), static_cast<char>(first.code)}));
+  } else {
+    out->append(text.substr(0, first.length));
+  }
+  return first.length;
+}
+
+}  // namespace
+
+Output& Output::Raw(Name name, std::string_view json) {
+  if (full()) return *this;
+  if (text_.empty()) {
+    text_.reserve(480);
+  } else if (text_.back() != '{' && text_.back() != '[' && text_.back() != ':') {
+    text_ += ',';
+  }
+  if (!name.empty()) text_.append("\"").append(name).append("\":");
+  text_ += json;
+  return *this;
+}
+
+Output& Output::Object(Name name) {
+  open_ += '}';
+  return Raw(name, "{");
+}
+
+Output& Output::Array(Name name) {
+  open_ += ']';
+  return Raw(name, "[");
+}
+
+Output& Output::End() {
+  text_ += open_.back();
+  open_.pop_back();
+  return *this;
+}
+
+Output& Output::Key(std::string_view text) {
+  Text({}, text).text_ += ':';
+  return *this;
+}
+
+Output& Output::Text(Name name, std::string_view text) {
+  if (Raw(name, "\"").full()) return *this;
+  while (!text.empty()) {
+    std::size_t plain = 0;
+    while (plain < text.size() && NeedsNoEscape(text[plain])) ++plain;
+    text_ += text.substr(0, plain);
+    text.remove_prefix(plain != 0 ? plain : AppendEscaped(text, &text_));
+  }
+  text_ += '"';
+  return *this;
+}
+
+Output& Output::Number(Name name, std::uint64_t value) {
+  return Raw(name, std::to_string(value));
+}
+
+Output& Output::Signed(Name name, std::int64_t value) {
+  return Raw(name, std::to_string(value));
+}
+
+Output& Output::Base64(Name name, std::string_view bytes) {
+  if (bytes.empty() || full()) return Raw(name, "null");
+  AppendBase64(bytes, &Raw(name, "\"").text_);
+  text_ += '"';
+  return *this;
+}
+
+Output& Output::List(Name name, const Texts& texts, std::string_view if_empty) {
+  if (texts.empty()) return Raw(name, if_empty);
+  Array(name);
+  for (const std::string& text : texts) Text({}, text);
+  return End();
+}
+
+Output& Output::Map(Name name, const Pairs& pairs, std::string_view if_empty) {
+  if (pairs.empty()) return Raw(name, if_empty);
+  Object(name);
+  for (const Pair& pair : pairs) Key(pair.name).Text({}, pair.value);
+  return End();
+}
+
+std::string Output::Take() {
+  while (!open_.empty()) End();
+  return std::move(text_);
+}
+
+std::string Indented(std::string_view json) {
+  std::string out;
+  std::size_t depth = 0;
+  char last = ' ';
+  for (std::size_t at = 0; at < json.size(); last = json[at++]) {
+    const bool opened = last == '{' || last == '[', closes = json[at] == '}' || json[at] == ']';
+    depth = depth + (opened ? 1 : 0) - (closes ? 1 : 0);
+    if (last == ',' || opened != closes) out.append("\n").append(4 * depth, ' ');
+    if (last == ':') out += ' ';
+    const std::size_t begin = at;
+    if (json[at] == '"') {
+      for (++at; json[at] != '"';) at += json[at] == '\\' ? 2 : 1;
+    }
+    out += json.substr(begin, at + 1 - begin);
+  }
+  return out += '\n';
+}
+
+}  // namespace quorate::frontend::consul

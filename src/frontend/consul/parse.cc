@@ -1,0 +1,325 @@
+#include "frontend/consul/parse.h"
+
+#include <algorithm>
+
+#include "frontend/consul/texts.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::size_t kMetaPairsMax = 64, kMetaKeyBytesMax = 128, kMetaValueBytesMax = 512;
+constexpr std::int64_t kWeightMax = 65'535;
+
+template <class Record>
+Record WithIndexes(Value json, Record record) {
+  record.create_index = json["CreateIndex"].Unsigned();
+  record.modify_index = json["ModifyIndex"].Unsigned();
+  return record;
+}
+
+// Go's client sends some under two names.
+std::uint64_t EitherDuration(Value json, const char* name, const char* other) {
+  return std::max(json[name].Duration(), json[other].Duration());
+}
+
+Definition ParseDefinition(Value json) {
+  for (const char* name : {"Args", "ScriptArgs", "Script", "DockerContainerID", "UDP", "H2PING", "OSService"}) {
+    if (!json[name] || json[name].raw() == "\"\"" || json[name].raw() == "[]") continue;
+    json.Fail(std::string("quorate runs no scripts, and no check with ") + name +
+              ": use HTTP, TCP, GRPC, TTL or an alias");
+  }
+  Definition how{.http = json["HTTP"].Text(),
+                 .method = json["Method"].Text(),
+                 .body = json["Body"].Text(),
+                 .tls_skip_verify = json["TLSSkipVerify"].Flag(),
+                 .tcp = json["TCP"].Text(),
+                 .grpc = json["GRPC"].Text(),
+                 .grpc_tls = json["GRPCUseTLS"].Flag(),
+                 .alias_node = json["AliasNode"].Text(),
+                 .alias_service = json["AliasService"].Text(),
+                 .interval_ns = EitherDuration(json, "Interval", "IntervalDuration"),
+                 .timeout_ns = EitherDuration(json, "Timeout", "TimeoutDuration"),
+                 .ttl_ns = json["TTL"].Duration(),
+                 .deregister_after_ns =
+                     EitherDuration(json, "DeregisterCriticalServiceAfter", "DeregisterCriticalServiceAfterDuration"),
+                 .success_before = json["SuccessBeforePassing"].Number(),
+                 .failures_before = json["FailuresBeforeCritical"].Number(),
+                 .output_max = json["OutputMaxSize"].Number()};
+  for (const auto& [name, values] : json["Header"].Members()) {
+    if (name.size() > kMetaKeyBytesMax) {
+      json.Fail("the name of a header is too long");
+      break;
+    }
+    for (std::string& value : values.List()) how.header.push_back({name, std::move(value)});
+  }
+  return how;
+}
+
+Status CheckDefinition(const Definition& how) {
+  const auto invalid = [](const std::string& why) { return BadRequest("Invalid check: " + why); };
+  const bool calls = !how.http.empty() || !how.tcp.empty() || !how.grpc.empty();
+  const bool alias = !how.alias_node.empty() || !how.alias_service.empty();
+  if (how.interval_ns != 0 && how.ttl_ns != 0) return invalid("Interval and TTL cannot both be specified");
+  if (calls && how.interval_ns == 0) return invalid("Interval must be > 0 for Script, HTTP, or TCP checks");
+  if (calls && alias) return invalid("Interval cannot be set for Alias checks");
+  if (alias && how.ttl_ns != 0) return invalid("TTL must be not be set for Alias checks");
+  if (!calls && !alias && how.ttl_ns == 0) return invalid("TTL must be > 0 for TTL checks");
+  return how.output_max < 0 ? invalid("MaxOutputMaxSize must be positive") : Status();
+}
+
+Check ParseFlatCheck(Value json) {
+  Check check{.id = ParseName(json["ID"]),
+              .name = ParseName(json["Name"]),
+              .status = json["Status"].Text(),
+              .notes = json["Notes"].Text(),
+              .service_id = ParseName(json["ServiceID"]),
+              .definition = ParseDefinition(json),
+              .hidden = true};
+  if (std::string id = ParseName(json["CheckID"]); check.id.empty()) check.id = std::move(id);
+  check.type = TypeOf(check.definition);
+  json.NoOthers({"Token", "Shell", "FailuresBeforeWarning", "DisableRedirects"});
+  return check;
+}
+
+Status CheckAgentService(const Service& service) {
+  if (service.name.empty()) return BadRequest("Missing service name");
+  if (IsAnyAddress(service.address)) return BadRequest("Invalid service address");
+  if (service.weight_passing < 1) return BadRequest("Invalid Weights: Passing must be greater than 0");
+  if (service.weight_warning < 0) return BadRequest("Invalid Weights: Warning must be greater or equal than 0");
+  if (std::max(service.weight_passing, service.weight_warning) > kWeightMax)
+    return BadRequest("Invalid Weights: DNS Weight must be between 0 and 65535");
+  const std::string fault = FaultOfMeta(service.meta);
+  return fault.empty() ? Status() : BadRequest("Invalid Service Meta: " + fault);
+}
+
+void TagOwnAddress(Service* service) {
+  const std::string family = IpFamilyOf(service->address);
+  if (family.empty()) return;
+  std::vector<TaggedAddress>& all = service->tagged_addresses;
+  for (const std::string& tag : {"lan_" + family, "wan_" + family}) {
+    const auto at = std::ranges::lower_bound(all, tag, {}, &TaggedAddress::tag);
+    if (at == all.end() || at->tag != tag) all.insert(at, {tag, service->address, service->port});
+  }
+}
+
+Texts ParseLinks(Value json) {
+  Texts links;
+  for (const Value& link : json.Items())
+    links.push_back(link["ID"].Text().empty() ? kByName + link["Name"].Text() : link["ID"].Text());
+  return links;
+}
+
+Grants ParseGrants(Value json) {
+  Grants grants{ParseLinks(json["Policies"])};
+  for (const Value& one : json["ServiceIdentities"].Items())
+    grants.services.push_back({one["ServiceName"].Text(), one["Datacenters"].List()});
+  for (const Value& one : json["NodeIdentities"].Items())
+    grants.nodes.push_back({one["NodeName"].Text(), {one["Datacenter"].Text()}});
+  return grants;
+}
+
+}  // namespace
+
+std::string ParseName(Value json) {
+  std::string name = json.Text();
+  if (name.size() <= kNameBytesMax && name.find('\0') == std::string::npos) return name;
+  json.Fail("a name or id has at most " + std::to_string(kNameBytesMax) + " bytes, none of them zero");
+  return {};
+}
+
+std::vector<Value> ChecksIn(Value json) {
+  constexpr std::size_t kChecksMax = 1'024;
+  std::vector<Value> checks = json["Checks"].Items();
+  if (checks.size() <= kChecksMax) return checks;
+  json.Fail("one request registers at most " + std::to_string(kChecksMax) + " checks");
+  return {};
+}
+
+Entry ParseEntry(Value json) {
+  return WithIndexes(json, Entry{json["Key"].Text(), json["Value"].Base64(), json["Flags"].Unsigned(),
+                                 json["Session"].Text(), json["LockIndex"].Unsigned()});
+}
+
+Session ParseSession(Value json) {
+  Session session{.id = json["ID"].Text(),
+                  .name = json["Name"].Text(),
+                  .node = ParseName(json["Node"]),
+                  .lock_delay_ns = json["LockDelay"].Duration(),
+                  .deletes = json["Behavior"].Text() == "delete",
+                  .ttl = json["TTL"].Text(),
+                  .node_checks = json["NodeChecks"].List(),
+                  .checks = json["Checks"].List()};
+  if (const Result<std::int64_t> ttl = ParseGoDuration(session.ttl); ttl.ok())
+    session.ttl_ns = static_cast<std::uint64_t>(*ttl);
+  for (const Value& check : json["ServiceChecks"].Items()) session.service_checks.push_back(check["ID"].Text());
+  return WithIndexes(json, std::move(session));
+}
+
+Node ParseNode(Value json) {
+  return WithIndexes(json,
+                     Node{ParseName(json["Node"]), json["ID"].Text(), json["Address"].Text(), json["Datacenter"].Text(),
+                          json["TaggedAddresses"].Map(), json[json["NodeMeta"] ? "NodeMeta" : "Meta"].Map()});
+}
+
+Service ParseService(Value json) {
+  Service service{.id = ParseName(json["ID"]),
+                  .name = ParseName(json["Service"]),
+                  .tags = json["Tags"].List(),
+                  .address = json["Address"].Text(),
+                  .port = json["Port"].Number(),
+                  .meta = json["Meta"].Map(),
+                  .tag_override = json["EnableTagOverride"].Flag()};
+  for (const auto& [tag, at] : json["TaggedAddresses"].Members())
+    service.tagged_addresses.push_back({tag, at["Address"].Text(), at["Port"].Number()});
+  // Go's client sends zeros where nobody has chosen any.
+  if (const Value weights = json["Weights"]; weights["Passing"].Number() > 0 && weights["Warning"].Number() >= 0) {
+    service.weight_passing = weights["Passing"].Number();
+    service.weight_warning = weights["Warning"].Number();
+  }
+  return WithIndexes(json, std::move(service));
+}
+
+void RefuseMesh(Value service) {
+  if (!service["Kind"].Text().empty() || service["Connect"]["Native"].Flag() || service["Connect"]["SidecarService"]) {
+    service.Fail("quorate has no service mesh: leave Kind and Connect out");
+  }
+}
+
+Check ParseCheck(Value json) {
+  return WithIndexes(json, Check{ParseName(json["Node"]), ParseName(json["CheckID"]), ParseName(json["Name"]),
+                                 json["Status"].Text(), json["Notes"].Text(), json["Output"].Text(),
+                                 ParseName(json["ServiceID"]), ParseName(json["ServiceName"]),
+                                 json["ServiceTags"].List(), json["Type"].Text(), ParseDefinition(json["Definition"])});
+}
+
+PreparedQuery ParseQuery(Value json) {
+  const Value form = json["Template"], service = json["Service"];
+  return WithIndexes(json, PreparedQuery{.id = json["ID"].Text(),
+                                         .name = ParseName(json["Name"]),
+                                         .session = json["Session"].Text(),
+                                         .token = json["Token"].Text(),
+                                         .template_type = form["Type"].Text(),
+                                         .regexp = form["Regexp"].Text(),
+                                         .remove_empty_tags = form["RemoveEmptyTags"].Flag(),
+                                         .service = service["Service"].Text(),
+                                         .near = service["Near"].Text(),
+                                         .only_passing = service["OnlyPassing"].Flag(),
+                                         .tags = service["Tags"].List(),
+                                         .ignored_checks = service["IgnoreCheckIDs"].List(),
+                                         .node_meta = service["NodeMeta"].Map(),
+                                         .service_meta = service["ServiceMeta"].Map(),
+                                         .nearest_n = service["Failover"]["NearestN"].Number(),
+                                         .datacenters = service["Failover"]["Datacenters"].List(),
+                                         .dns_ttl = json["DNS"]["TTL"].Text()});
+}
+
+Policy ParsePolicy(Value json) {
+  return WithIndexes(json, Policy{json["ID"].Text(), ParseName(json["Name"]), json["Description"].Text(),
+                                  json["Rules"].Text(), json["Datacenters"].List()});
+}
+
+Role ParseRole(Value json) {
+  return WithIndexes(json,
+                     Role{json["ID"].Text(), ParseName(json["Name"]), json["Description"].Text(), ParseGrants(json)});
+}
+
+Token ParseToken(Value json) {
+  const std::string rules = json["Rules"].Text();
+  return WithIndexes(json, Token{json["AccessorID"].Text(), json["SecretID"].Text(), json["Description"].Text(),
+                                 ParseGrants(json), ParseLinks(json["Roles"]), rules.empty() ? "" : "client", rules,
+                                 json["Local"].Flag(), json["CreateTime"].Time(), json["ExpirationTime"].Time()});
+}
+
+Result<Registration> ParseAgentService(std::string_view body) {
+  Input in(body);
+  Service service = ParseService(in.root());
+  service.name = ParseName(in["Name"]);
+  if (service.id.empty()) service.id = service.name;
+  if (const Value weights = in["Weights"]) {
+    service.weight_passing = weights["Passing"].Number();
+    service.weight_warning = weights["Warning"].Number();
+  }
+  std::vector<Check> checks{ParseFlatCheck(in["Check"])};
+  if (Pack(checks[0]).bytes == Pack(Check{.hidden = true}).bytes) checks.clear();
+  for (const Value& check : ChecksIn(in.root())) checks.push_back(ParseFlatCheck(check));
+  RefuseMesh(in.root());
+  in.root().NoOthers({"Token", "Proxy"});
+  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(CheckAgentService(service));
+  TagOwnAddress(&service);
+  for (std::size_t at = 0; at < checks.size(); ++at) {
+    Check& check = checks[at];
+    RETURN_IF_ERROR(CheckDefinition(check.definition));
+    if (check.status.empty()) check.status = kCritical;
+    if (!IsStatus(check.status)) return BadRequest("Status for checks must 'passing', 'warning', 'critical'");
+    if (check.id.empty()) check.id = "service:" + service.id + (checks.size() > 1 ? ":" + std::to_string(at + 1) : "");
+    if (check.name.empty()) check.name = "Service '" + service.name + "' check";
+    check.service_id = service.id;
+    check.service_name = service.name;
+  }
+  return Registration{std::move(service), std::move(checks)};
+}
+
+Result<Check> ParseAgentCheck(std::string_view body) {
+  Input in(body);
+  Check check = ParseFlatCheck(in.root());
+  RETURN_IF_ERROR(in.status());
+  if (check.name.empty()) return BadRequest("Missing check name");
+  if (check.id.empty()) check.id = check.name;
+  if (check.status.empty()) check.status = kCritical;
+  if (!IsStatus(check.status)) return BadRequest("Bad check status");
+  RETURN_IF_ERROR(CheckDefinition(check.definition));
+  return check;
+}
+
+std::string FaultOfMeta(const Pairs& meta) {
+  if (meta.size() > kMetaPairsMax) return "Node metadata cannot contain more than 64 key/value pairs";
+  for (const Pair& pair : meta) {
+    const auto fault = [&pair](const char* why) {
+      return "Couldn't load metadata pair ('" + pair.name + "', '" + pair.value + "'): " + why;
+    };
+    if (pair.name.empty()) return fault("Key cannot be blank");
+    if (!IsPlainName(pair.name)) return fault("Key contains invalid characters");
+    if (pair.name.size() > kMetaKeyBytesMax) return fault("Key is too long (limit: 128 characters)");
+    if (pair.name.starts_with("consul-")) return fault("Key prefix 'consul-' is reserved for internal use");
+    if (pair.value.size() > kMetaValueBytesMax) return fault("Value is too long (limit: 512 characters)");
+  }
+  return {};
+}
+
+Status CompleteNode(const Options& options, Node* node) {
+  if (node->datacenter.empty()) node->datacenter = options.datacenter;
+  if (node->name.empty()) return Error("Must provide node");
+  if (node->id.empty() || IsUuid(node->id)) return {};
+  return Error(node->id.size() == 36 ? "Bad node ID: uuid is improperly formatted"
+                                     : "Bad node ID: uuid string is wrong length");
+}
+
+Status CompleteService(Service* service) {
+  if (service->id.empty()) service->id = service->name;
+  if (service->name.empty()) return Error("Must provide service name with ID");
+  if (IsAnyAddress(service->address)) return Error("Invalid service address");
+  const std::string fault = FaultOfMeta(service->meta);
+  return fault.empty()
+             ? Status()
+             : Error("Invalid Service Meta for node " + service->node + " and serviceID " + service->id + ": " + fault);
+}
+
+bool IsAnyAddress(std::string_view address) {
+  return address == "0.0.0.0" || address == "::" || address == "[::]";
+}
+
+bool IsStatus(std::string_view status) {
+  return status == kPassing || status == kWarning || status == kCritical;
+}
+
+std::string TypeOf(const Definition& definition) {
+  const bool repeats = definition.interval_ns != 0;
+  if (repeats && !definition.grpc.empty()) return "grpc";
+  if (repeats && !definition.http.empty()) return "http";
+  if (definition.ttl_ns != 0) return "ttl";
+  if (repeats && !definition.tcp.empty()) return "tcp";
+  return definition.alias_node.empty() && definition.alias_service.empty() ? "" : "alias";
+}
+
+}  // namespace quorate::frontend::consul

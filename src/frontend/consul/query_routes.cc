@@ -1,0 +1,161 @@
+// /v1/query.
+#include "frontend/consul/call.h"
+#include "frontend/consul/nearness.h"
+#include "frontend/consul/parse.h"
+#include "frontend/consul/prepared.h"
+#include "frontend/consul/show.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+// One without a name is known only to who has its id.
+bool IsNamed(const PreparedQuery& query) {
+  return !query.name.empty() || !query.template_type.empty();
+}
+
+bool MayList(const Rights& rights, const PreparedQuery& query) {
+  return rights.Writes(Resource::kAcl) || (IsNamed(query) && rights.Reads(Resource::kQuery, query.name));
+}
+
+Status MayDefine(const Call& call, const PreparedQuery& query) {
+  return IsNamed(query) ? call.Need(Level::kWrite, Resource::kQuery, query.name) : Status();
+}
+
+Output& ShowQuery(Output& out, const Rights& rights, const PreparedQuery& query) {
+  out.Object().Text("ID", query.id).Text("Name", query.name).Text("Session", query.session);
+  out.Text("Token", query.token.empty() || rights.Writes(Resource::kAcl) ? query.token : kHiddenSecret);
+  out.Object("Template")
+      .Text("Type", query.template_type)
+      .Text("Regexp", query.regexp)
+      .Flag("RemoveEmptyTags", query.remove_empty_tags)
+      .End();
+  out.Object("Service").Text("Service", query.service);
+  out.Object("Failover").Signed("NearestN", query.nearest_n).List("Datacenters", query.datacenters, "null").End();
+  out.Flag("OnlyPassing", query.only_passing)
+      .List("IgnoreCheckIDs", query.ignored_checks, "null")
+      .Text("Near", query.near);
+  out.List("Tags", query.tags, "null").Map("NodeMeta", query.node_meta).Map("ServiceMeta", query.service_meta);
+  return out.Flag("Connect", false).End().Object("DNS").Text("TTL", query.dns_ttl).End().Indexes(query).End();
+}
+
+Status CheckQuery(const PreparedQuery& query) {
+  const auto invalid = [](const std::string& why) { return Error("Invalid prepared query: " + why); };
+  if (!IsNamed(query) && query.session.empty()) return invalid("Must be bound to a session");
+  if (query.token == kHiddenSecret)
+    return invalid("Bad Token '<hidden>', it looks like a query definition with a redacted token was submitted");
+  if (query.service.empty()) return invalid("Must provide a Service name to query");
+  if (query.nearest_n < 0) return invalid("Bad NearestN '" + std::to_string(query.nearest_n) + "', must be >= 0");
+  const Result<std::int64_t> ttl = ParseGoDuration(query.dns_ttl.empty() ? "0" : query.dns_ttl);
+  if (!ttl.ok()) return invalid("Bad DNS TTL '" + query.dns_ttl + "': " + ttl.status().message());
+  if (*ttl < 0) return invalid("DNS TTL '" + std::to_string(*ttl) + "', must be >=0");
+  const Status filled = FillTemplate(query, query.name).status();
+  return filled.ok() ? filled : Error("failed compiling template: " + filled.message());
+}
+
+Status MayReplace(const Call& call) {
+  const PreparedQuery* old = call.store().Find<PreparedQuery>(Lower(call.request.name));
+  return old == nullptr ? Error("Cannot modify non-existent prepared query: '" + call.request.name + "'")
+                        : MayDefine(call, *old);
+}
+
+Status PutQuery(Call& call) {
+  const bool creates = call.request.name.empty();
+  Input in(call.request.body);
+  PreparedQuery query = ParseQuery(in.root());
+  if (in["Service"]["Connect"].Flag()) return NotHere("there is no service mesh: leave Connect out");
+  RETURN_IF_ERROR(in.status());
+  if (creates && !query.id.empty()) return Error("ID must be empty when creating a new prepared query");
+  RETURN_IF_ERROR(MayDefine(call, query));
+  if (!creates) RETURN_IF_ERROR(MayReplace(call));
+  RETURN_IF_ERROR(CheckQuery(query));
+  query.id = creates ? NewUuid(call.api.group().random) : call.request.name;
+  return call.Write({Op(Verb::kSet, query)}, creates ? Call::SayId(query.id) : Call::SayNothing);
+}
+
+Status DeleteQuery(Call& call) {
+  RETURN_IF_ERROR(MayReplace(call));
+  return call.Write({Op(Verb::kDelete, PreparedQuery{call.request.name})}, Call::SayNothing);
+}
+
+Status ListQueries(Call& call) {
+  if (call.Blocks(About::kQueries)) return {};
+  Output out;
+  out.Array();
+  for (const PreparedQuery& query : call.store().All<PreparedQuery>()) {
+    if (MayList(call.rights(), query)) ShowQuery(out, call.rights(), query);
+  }
+  return call.Json(out);
+}
+
+std::string NearNode(const Call& call, const PreparedQuery& query) {
+  const std::string& near = call.request["near"].empty() ? query.near : call.request["near"];
+  if (near != "_ip") return near == "_agent" ? call.node() : near;
+  const std::string peer = call.peer();
+  for (const Node& node : call.store().All<Node>()) {
+    if (peer.starts_with(node.address + ":") || peer.starts_with("[" + node.address + "]")) return node.name;
+  }
+  return {};
+}
+
+Status ShowFound(Output& out, const Call& call, const PreparedQuery& query) {
+  const std::string& text = call.request["limit"];
+  const Result<std::uint64_t> limit = ParseUnsigned(text.empty() ? "0" : text);
+  if (!limit.ok()) return Error("Bad limit: strconv.Atoi: parsing " + Quote(text) + ": invalid syntax");
+  const auto rights =
+      call.api.authority().RightsOf(call.store(), query.token.empty() ? call.request.token : query.token);
+  if (!rights.ok()) return rights.status();
+  std::vector<Instance> found = RunQuery(call.store(), query);
+  std::erase_if(found, [&rights](const Instance& one) { return !(*rights)->Sees(one); });
+  for (std::size_t at = 1; at < found.size(); ++at) std::swap(found[at], found[call.api.group().random.Below(at + 1)]);
+  SortByNearness(call.store(), NearNode(call, query), &found);
+  if (*limit != 0 && found.size() > *limit) found.resize(*limit);
+  out.Text("Service", query.service).Array("Nodes");
+  for (const Instance& one : found) Show(out, one, NoTags::kNull);
+  out.End()
+      .Object("DNS")
+      .Text("TTL", query.dns_ttl)
+      .End()
+      .Text("Datacenter", call.options().datacenter)
+      .Number("Failovers", 0);
+  return {};
+}
+
+Status UseQuery(Call& call, std::string_view name, bool executes) {
+  const Result<PreparedQuery> query = ResolveQuery(call.store(), name);
+  if (!query.ok()) return query.status();
+  Output out;
+  if (executes) {
+    RETURN_IF_ERROR(ShowFound(out.Object(), call, *query));
+  } else {
+    if (!MayList(call.rights(), *query)) return Denied();
+    ShowQuery(out.Object().Key("Query"), call.rights(), *query);
+  }
+  call.IndexHeaders(1);
+  ShowQueryMeta(out, call.api.leaderless_ns() == 0, call.request.consistency());
+  return call.Json(out);
+}
+
+Status GetQuery(Call& call) {
+  const std::string_view name = call.request.name;
+  if (name.ends_with("/execute") || name.ends_with("/explain"))
+    return UseQuery(call, name.substr(0, name.rfind('/')), name.ends_with("/execute"));
+  RETURN_IF_ERROR(CheckId("prepared query", name));
+  const PreparedQuery* query = call.store().Find<PreparedQuery>(Lower(name));
+  if (query == nullptr) return Status::NotFound("Query not found");
+  if (IsNamed(*query) && !MayList(call.rights(), *query)) return Denied();
+  return call.Blocks(About::kQueries) ? Status() : call.Json(ShowQuery(Output().Array(), call.rights(), *query));
+}
+
+}  // namespace
+
+Routes QueryRoutes() {
+  return {
+      {"GET", "/v1/query", ListQueries, Route::kDiscovery},
+      {"POST", "/v1/query", PutQuery},
+      {"GET", "/v1/query/", GetQuery, Route::kDiscovery},
+      {"PUT", "/v1/query/", PutQuery, 0, "Missing query ID"},
+      {"DELETE", "/v1/query/", DeleteQuery, 0, "Missing query ID"},
+  };
+}
+
+}  // namespace quorate::frontend::consul

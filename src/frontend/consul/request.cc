@@ -1,0 +1,91 @@
+#include "frontend/consul/request.h"
+
+#include <algorithm>
+
+#include "frontend/consul/texts.h"
+#include "frontend/etcd/http/query.h"
+#include "frontend/json/scanner.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::uint64_t kWaitNs = 300 * kNsPerSecond;
+constexpr std::uint64_t kWaitMaxNs = 600 * kNsPerSecond;
+constexpr std::size_t kParametersMax = 256;
+
+}  // namespace
+
+Status Request::Read(std::string_view query, const net::HttpHeaders& headers) {
+  while (!query.empty()) {
+    const std::string_view pair = etcd::TakeParameter(&query);
+    const std::size_t equals = pair.find('=');
+    auto key = UnescapeUrl(pair.substr(0, equals), true);
+    auto value = UnescapeUrl(equals == pair.npos ? "" : pair.substr(equals + 1), true);
+    if (!key || !value || parameters.size() == kParametersMax) return BadRequest("Invalid query string");
+    parameters.push_back({*std::move(key), *std::move(value)});
+  }
+  const auto header = [&headers](std::string_view field) {
+    const std::string* value = net::FindHeader(headers, field);
+    return value == nullptr ? std::string_view() : *value;
+  };
+  constexpr std::string_view kBearer = "bearer ";
+  token = (*this)["token"];
+  if (token.empty()) token = header("x-consul-token");
+  if (token.empty() && Lower(header("authorization")).starts_with(kBearer))
+    token = Trim(header("authorization").substr(kBearer.size()));
+  node = header(kNodeHeader).substr(0, kNameBytesMax);
+  wants_text = header("accept").starts_with("text/plain") || (*this)["format"] == "text";
+  if (!(*this)["ns"].empty())
+    return BadRequest("Bad request: Invalid query parameter: \"ns\" - Namespaces are a Consul Enterprise feature");
+  RETURN_IF_ERROR(ReadConsistency());
+  return ReadWait();
+}
+
+Status Request::ReadConsistency() {
+  if (const std::string& text = (*this)["max_stale"]; !text.empty()) {
+    const Result<std::int64_t> ns = ParseGoDuration(text);
+    if (!ns.ok()) return BadRequest("Invalid max_stale value " + json::Quoted(text));
+    if (*ns > 0) stale_ns_max = static_cast<std::uint64_t>(*ns);
+  }
+  stale = Has("stale") || stale_ns_max != 0;
+  consistent = Has("consistent");
+  cached = Has("cached");
+  if (!consistent || (!stale && !cached)) return {};
+  return BadRequest(std::string("Cannot specify ?") + (stale ? "stale" : "cached") +
+                    " with ?consistent, conflicting semantics.");
+}
+
+Status Request::ReadWait() {
+  wait_ns = kWaitNs;
+  if (const std::string& text = (*this)["wait"]; !text.empty()) {
+    const Result<std::int64_t> ns = ParseGoDuration(text);
+    if (!ns.ok()) return BadRequest("Invalid wait time");
+    if (*ns > 0) wait_ns = std::min(static_cast<std::uint64_t>(*ns), kWaitMaxNs);
+  }
+  if (const std::string& text = (*this)["index"]; !text.empty()) {
+    const Result<std::uint64_t> number = ParseUnsigned(text);
+    if (!number.ok()) return BadRequest("Invalid index");
+    index = *number;
+  }
+  return {};
+}
+
+bool Request::Has(std::string_view parameter) const {
+  return std::ranges::find(parameters, parameter, &Pair::name) != parameters.end();
+}
+
+const std::string& Request::operator[](std::string_view parameter) const {
+  static const std::string none;
+  const auto found = std::ranges::find(parameters, parameter, &Pair::name);
+  return found == parameters.end() ? none : found->value;
+}
+
+Texts Request::All(std::string_view parameter) const {
+  Texts values;
+  for (const Pair& pair : parameters) {
+    if (pair.name == parameter) values.push_back(pair.value);
+  }
+  return values;
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,41 @@
+// Roster: what is in the state without any client having put it there: this member's node with the service "consul",
+// and the built-in ACLs.
+//
+// Owned by Api. Thread rule: the group's executor thread. A member's serfHealth always passes, so that the sessions
+// and services that were made through it outlive it. That it is down, the leader says by a check of its "consul".
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "frontend/consul/group.h"
+
+namespace quorate::frontend::consul {
+
+inline constexpr char kConsulService[] = "consul";
+std::string NodeIdOf(std::string_view member);
+
+class Roster {
+ public:
+  Roster(const Options& options, Group& group) : options_(options), group_(group) {}
+
+  bool enrolled() const { return enrolled_; }  // all was there once, since the start
+  void Mend();                                 // proposes what is missing
+  void WhenEnrolled(std::function<void(const Status&)> then);
+
+ private:
+  void Mend(int attempts);
+  void End(const Status& status);
+  void AddOwn(const std::vector<Member>& members, Operations* missing) const;
+  void AddAcls(Operations* missing) const;
+  void AddOthers(const std::vector<Member>& members, Operations* missing) const;
+
+  const Options& options_;
+  Group& group_;
+  bool enrolled_ = false, mending_ = false;
+  std::vector<std::function<void(const Status&)>> waiting_;
+};
+
+}  // namespace quorate::frontend::consul

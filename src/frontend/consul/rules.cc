@@ -1,0 +1,117 @@
+#include "frontend/consul/rules.h"
+
+#include <algorithm>
+#include <array>
+
+#include "frontend/consul/cursor.h"
+#include "frontend/consul/options.h"
+#include "frontend/consul/texts.h"
+#include "frontend/json/scanner.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::array<std::string_view, 10> kResourceNames{"agent",   "event",   "key", "node",    "query",
+                                                          "service", "session", "acl", "keyring", "operator"};
+constexpr std::array<std::string_view, 4> kLevelNames{"read", "list", "write", "deny"};
+constexpr std::string_view kPrefixSuffix = "_prefix";
+constexpr int kRulesDepthMax = 16;
+constexpr std::size_t kRuleNameBytesMax = 1'024;
+
+// HCL and JSON say the same: a value at the end of a path of names. `key "a" { policy = "read" }` has three.
+class RulesParser {
+ public:
+  RulesParser(std::string_view text, Syntax syntax) : in_(text), syntax_(syntax) {}
+
+  Result<std::vector<Rule>> Run() && {
+    if (in_.Take("{")) Block(0);
+    while (!in_.AtEnd()) Member(0);
+    if (!in_.fault().empty()) return Error("Failed to parse ACL rules: " + in_.fault());
+    if (!invalid_.empty()) return Error(invalid_);
+    return std::move(rules_);
+  }
+
+ private:
+  void Block(int depth) {
+    const std::size_t before = said_;
+    while (in_.fault().empty() && !in_.Take("}")) Member(depth);
+    if (path_.size() == 2 && said_ == before) Say("");  // a misspelt "policy" must not pass for no rule
+  }
+
+  void Member(int depth) {
+    if (depth > kRulesDepthMax) return in_.Fail("they are nested too deeply");
+    if (path_.emplace_back(in_.Text("-.")).size() > kRuleNameBytesMax) in_.Fail("a name is too long");
+    if (in_.Take("=") || in_.Take(":")) {
+      Content(depth + 1);
+    } else if (in_.Take("{")) {
+      Block(depth + 1);
+    } else {
+      Member(depth + 1);
+    }
+    path_.pop_back();
+    in_.Take(",");
+  }
+
+  void Content(int depth) {
+    if (in_.Take("{")) return Block(depth);
+    if (depth <= kRulesDepthMax && in_.Take("[")) {
+      for (; in_.fault().empty() && !in_.Take("]"); in_.Take(",")) Content(depth + 1);
+      return;
+    }
+    const std::string value = in_.Text("-.");
+    if (path_.size() == 3 ? path_[2] == "policy" || path_[2] == "Policy"
+                          : path_.size() < 3 && !value.empty() && value != "null")
+      Say(value);
+  }
+
+  void Say(const std::string& level_name) {
+    ++said_;
+    const std::string kind = Lower(path_[0]);
+    const bool prefix = kind.ends_with(kPrefixSuffix);
+    const auto* const resource =
+        std::ranges::find(kResourceNames, kind.substr(0, kind.size() - (prefix ? kPrefixSuffix.size() : 0)));
+    if (resource == kResourceNames.end()) return;
+    const auto* const level = std::ranges::find(kLevelNames, level_name);
+    Rule rule{static_cast<Resource>(resource - kResourceNames.begin()), path_.size() > 1 ? path_[1] : "",
+              prefix || syntax_ == Syntax::kLegacy, static_cast<Level>(level - kLevelNames.begin())};
+    if (level == kLevelNames.end() || (rule.level == Level::kList && rule.resource != Resource::kKey) ||
+        path_.size() != (rule.resource < Resource::kAcl ? 3 : 1)) {
+      invalid_ = "Invalid " + kind + " policy: " + json::Quoted(level_name) + " for " + json::Quoted(rule.name);
+    } else if (syntax_ == Syntax::kCurrent || (!prefix && rule.resource != Resource::kAcl)) {
+      rules_.push_back(std::move(rule));
+    }
+  }
+
+  Cursor in_;
+  const Syntax syntax_;
+  std::vector<std::string> path_;
+  std::vector<Rule> rules_;
+  std::size_t said_ = 0;
+  std::string invalid_;
+};
+
+}  // namespace
+
+Result<std::vector<Rule>> ParseRules(std::string_view text, Syntax syntax) {
+  return RulesParser(text, syntax).Run();
+}
+
+std::string FormatRules(const std::vector<Rule>& rules) {
+  std::string text;
+  for (const Rule& rule : rules) {
+    const bool named = rule.resource < Resource::kAcl;
+    text.append(text.empty() ? "" : "\n\n").append(kResourceNames[static_cast<std::size_t>(rule.resource)]);
+    if (named)
+      text.append(rule.prefix ? kPrefixSuffix : "").append(" ").append(json::Quoted(rule.name)).append(" {\n  policy");
+    text.append(" = \"").append(kLevelNames[static_cast<std::size_t>(rule.level)]).append(named ? "\"\n}" : "\"");
+  }
+  return text;
+}
+
+std::vector<Rule> ManagementRules() {
+  std::vector<Rule> rules(kResourceNames.size());
+  for (std::size_t at = 0; at < rules.size(); ++at) rules[at] = {static_cast<Resource>(at), "", true, Level::kWrite};
+  return rules;
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,152 @@
+#include "frontend/consul/show.h"
+
+#include "frontend/consul/texts.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::string_view kNoProxy = R"({"MeshGateway":{},"Expose":{}})";
+
+std::string_view JsonOf(NoTags none) {
+  return none == NoTags::kNull ? "null" : "[]";
+}
+
+void ShowTagged(Output& out, Output::Name name, const Service& service) {
+  if (service.tagged_addresses.empty()) return;
+  out.Object(name);
+  for (const TaggedAddress& one : service.tagged_addresses)
+    out.Key(one.tag).Object().Text("Address", one.address).Signed("Port", one.port).End();
+  out.End();
+}
+
+Output& ShowWeights(Output& out, Output::Name name, const Service& service) {
+  return out.Object(name).Signed("Passing", service.weight_passing).Signed("Warning", service.weight_warning).End();
+}
+
+Output& BeginNode(Output& out, const Node& node) {
+  out.Object().Text("ID", node.id).Text("Node", node.name).Text("Address", node.address);
+  return out.Text("Datacenter", node.datacenter).Map("TaggedAddresses", node.tagged_addresses);
+}
+
+Output& BeginCheck(Output& out, const Check& check, NoTags none) {
+  out.Object().Text("Node", check.node).Text("CheckID", check.id).Text("Name", check.name);
+  out.Text("Status", check.status).Text("Notes", check.notes).Text("Output", check.output);
+  out.Text("ServiceID", check.service_id).Text("ServiceName", check.service_name);
+  return out.List("ServiceTags", check.service_tags, JsonOf(none)).Text("Type", check.type);
+}
+
+void ShowDefinition(Output& out, const Definition& how) {
+  if (how.interval_ns != 0) out.Text("Interval", DurationText(how.interval_ns));
+  if (how.output_max != 0) out.Signed("OutputMaxSize", how.output_max);
+  if (how.timeout_ns != 0) out.Text("Timeout", DurationText(how.timeout_ns));
+  if (how.deregister_after_ns != 0) out.Text("DeregisterCriticalServiceAfter", DurationText(how.deregister_after_ns));
+  out.TextIfAny("HTTP", how.http);
+  if (how.tls_skip_verify) out.Flag("TLSSkipVerify", true);
+  for (std::size_t at = 0; at < how.header.size(); ++at) {
+    const Pair& field = how.header[at];
+    if (at == 0 || how.header[at - 1].name != field.name)
+      (at == 0 ? out.Object("Header") : out.End()).Key(field.name).Array();
+    out.Text({}, field.value);
+  }
+  if (!how.header.empty()) out.End().End();
+  out.TextIfAny("Method", how.method).TextIfAny("Body", how.body).TextIfAny("TCP", how.tcp).TextIfAny("GRPC", how.grpc);
+  if (how.grpc_tls) out.Flag("GRPCUseTLS", true);
+  out.TextIfAny("AliasNode", how.alias_node).TextIfAny("AliasService", how.alias_service);
+  if (how.ttl_ns != 0) out.Number("TTL", how.ttl_ns);
+}
+
+Output& BeginService(Output& out, const Service& service) {
+  out.Object();
+  if (&service == Specimen().service) out.Text("Kind", "");  // filters ask for it; answers leave the empty one out
+  return out.Text("ID", service.id).Text("Service", service.name);
+}
+
+}  // namespace
+
+void Show(Output& out, const Entry& entry) {
+  out.Object().Number("LockIndex", entry.lock_index).Text("Key", entry.key).Number("Flags", entry.flags);
+  out.Base64("Value", entry.value).TextIfAny("Session", entry.session).Indexes(entry).End();
+}
+
+void Show(Output& out, const Session& session) {
+  out.Object().Text("ID", session.id).Text("Name", session.name).Text("Node", session.node);
+  out.Number("LockDelay", session.lock_delay_ns).Text("Behavior", session.deletes ? "delete" : "release");
+  out.Text("TTL", session.ttl).List("NodeChecks", session.node_checks);
+  if (session.service_checks.empty()) {
+    out.Raw("ServiceChecks", "null");
+  } else {
+    out.Array("ServiceChecks");
+    for (const std::string& id : session.service_checks) out.Object().Text("ID", id).Text("Namespace", "").End();
+    out.End();
+  }
+  if (!session.checks.empty()) out.List("Checks", session.checks);
+  out.Indexes(session).End();
+}
+
+void Show(Output& out, const Node& node) {
+  BeginNode(out, node).Map("Meta", node.meta).Indexes(node).End();
+}
+
+void Show(Output& out, const Service& service, NoTags none) {
+  BeginService(out, service).List("Tags", service.tags, JsonOf(none)).Text("Address", service.address);
+  ShowTagged(out, "TaggedAddresses", service);
+  out.Map("Meta", service.meta).Signed("Port", service.port);
+  ShowWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
+  out.Raw("Proxy", kNoProxy).Raw("Connect", "{}").Indexes(service).End();
+}
+
+void Show(Output& out, const Check& check, NoTags none) {
+  BeginCheck(out, check, none).Object("Definition");
+  if (!check.hidden) ShowDefinition(out, check.definition);
+  out.End().Indexes(check).End();
+}
+
+void Show(Output& out, const Instance& instance, NoTags none) {
+  Show(out.Object().Key("Node"), *instance.node);
+  Show(out.Key("Service"), *instance.service, none);
+  if (instance.checks.empty()) {
+    out.Raw("Checks", JsonOf(none)).End();
+    return;
+  }
+  out.Array("Checks");
+  for (const Check* check : instance.checks) Show(out, *check, none);
+  out.End().End();
+}
+
+void ShowFlat(Output& out, const Instance& instance) {
+  const Service& service = *instance.service;
+  BeginNode(out, *instance.node).Map("NodeMeta", instance.node->meta).Text("ServiceKind", "");
+  out.Text("ServiceID", service.id).Text("ServiceName", service.name).List("ServiceTags", service.tags);
+  ShowTagged(out.Text("ServiceAddress", service.address), "ServiceTaggedAddresses", service);
+  ShowWeights(out, "ServiceWeights", service).Map("ServiceMeta", service.meta, "{}");
+  out.Signed("ServicePort", service.port).Flag("ServiceEnableTagOverride", service.tag_override);
+  out.Raw("ServiceProxy", kNoProxy).Raw("ServiceConnect", "{}").Indexes(service).End();
+}
+
+void ShowLocal(Output& out, const Service& service, std::string_view hash) {
+  BeginService(out, service).List("Tags", service.tags).Map("Meta", service.meta, "{}");
+  ShowTagged(out.Signed("Port", service.port).Text("Address", service.address), "TaggedAddresses", service);
+  ShowWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
+  out.TextIfAny("ContentHash", hash).End();
+}
+
+void ShowLocal(Output& out, const Check& check, std::string_view definition, NoTags none) {
+  BeginCheck(out, check, none).Raw("Definition", definition).Number("CreateIndex", 0).Number("ModifyIndex", 0).End();
+}
+
+void ShowQueryMeta(Output& out, bool known_leader, std::string_view consistency) {
+  out.Number("Index", 0)
+      .Number("LastContact", 0)
+      .Flag("KnownLeader", known_leader)
+      .Text("ConsistencyLevel", consistency);
+}
+
+const Instance& Specimen() {
+  static const Node node{.tagged_addresses = {{"*"}}, .meta = {{"*"}}};
+  static const Service service{.tags = {""}, .tagged_addresses = {{"*"}}, .meta = {{"*"}}};
+  static const Check check{.service_tags = {""}};
+  static const Instance instance{&node, &service, {&check}};
+  return instance;
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,102 @@
+// The state as a whole: /v1/snapshot, and the route of `quorate import consul`. Both carry operations that import.
+#include "frontend/consul/archive.h"
+#include "frontend/consul/call.h"
+#include "frontend/consul/input.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+constexpr std::string_view kStateMagic = "quorate consul state\n";
+constexpr std::uint64_t kStateBytesMax = kBodyBytesMax - (64 << 10);  // a restore is one request, and one command
+
+template <class Record>
+void Export(const Store& store, std::uint64_t most, std::uint64_t* bytes, Operations* all) {
+  for (const Record& record : store.All<Record>()) {
+    if (*bytes > most) return;
+    *bytes += all->emplace_back(Op(Verb::kImport, record)).record.bytes.size();
+  }
+}
+
+// Stops a little beyond `most` bytes.
+std::string Exported(const Store& store, std::uint64_t most) {
+  Operations all;
+  std::uint64_t bytes = 0;
+#define QUORATE_EXPORT(Record) Export<Record>(store, most, &bytes, &all);
+  QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_EXPORT)
+#undef QUORATE_EXPORT
+  return CommandOf(all).operations;
+}
+
+Result<Operations> ImportsIn(std::string bytes) {
+  std::optional<Operations> all = OperationsOf({std::move(bytes)});
+  if (!all) return BadRequest("quorate: these are no operations, or those of a newer version");
+  for (const auto& [verb, record] : *all) {
+    if (verb != Verb::kImport && verb != Verb::kForget && verb != Verb::kLift && verb != Verb::kClear)
+      return BadRequest("quorate: this is no operation of an import");
+  }
+  return *std::move(all);
+}
+
+// It may have replaced this member's node.
+Status SayImported(Call& call, const Outcome&) {
+  call.api.roster().WhenEnrolled(call.Later([](Call& same) { return same.Send(200); }));
+  return {};
+}
+
+Status SaveSnapshot(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  std::string state = std::string(kStateMagic) + Exported(call.store(), kStateBytesMax);
+  if (state.size() > kStateBytesMax)
+    return Error("quorate: over 16 MiB cannot be restored through this port: use `quorate snapshot save`");
+  const Group::View view = call.api.group().view();
+  Output meta;
+  meta.Object().Number("Version", 1).Text("ID", "quorate-" + std::to_string(view.index));
+  meta.Number("Index", view.index).Number("Term", view.term).Number("Size", state.size());
+  call.IndexHeaders(view.index);
+  return call.Send(200, "application/x-gzip", WriteArchive({meta.Take(), std::move(state)}));
+}
+
+// Keys get a new index, as everything else does by the lift: none falls, and who waits is told.
+Status RestoreSnapshot(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  const std::optional<Archive> archive = ReadArchive(call.request.body);
+  if (!archive) return Error("failed to decompress snapshot: it is damaged, or has more than 16 MiB");
+  if (!archive->state.starts_with(kStateMagic))
+    return Error("quorate: this snapshot is Consul's own: restore it there, and use `quorate import consul`");
+  Result<Operations> records = ImportsIn(archive->state.substr(kStateMagic.size()));
+  if (!records.ok()) return records.status();
+  Operations all{Op(Verb::kLift, Mark{"", Input(archive->meta)["Index"].Unsigned() + 1}), Op(Verb::kClear, Mark())};
+  for (Operation& one : *records) {
+    if (std::optional<Entry> entry = Unpack<Entry>(one.record)) {
+      entry->modify_index = 0;
+      one.record = Pack(*entry);
+    }
+    all.push_back(std::move(one));
+  }
+  return call.Write(all, SayImported);
+}
+
+Status GetImported(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  call.IndexHeaders(call.api.group().view().index);
+  return call.Send(200, "application/octet-stream", Exported(call.store(), UINT64_MAX));
+}
+
+Status PutImported(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
+  const Result<Operations> all = ImportsIn(std::move(call.request.body));
+  return all.ok() ? call.Write(*all, SayImported) : all.status();
+}
+
+}  // namespace
+
+Routes SnapshotRoutes() {
+  return {
+      {"GET", "/v1/snapshot", SaveSnapshot},
+      {"PUT", "/v1/snapshot", RestoreSnapshot, Route::kLarge},
+      {"GET", "/v1/quorate/import", GetImported},
+      {"PUT", "/v1/quorate/import", PutImported, Route::kLarge},
+  };
+}
+
+}  // namespace quorate::frontend::consul

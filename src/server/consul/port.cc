@@ -1,0 +1,112 @@
+#include "server/consul/port.h"
+
+#include <utility>
+
+#include "frontend/consul/api.h"
+#include "frontend/consul/parse.h"
+#include "net/listener.h"
+#include "server/config/secrets.h"
+#include "server/consul/settings.h"
+#include "server/metrics/exposition.h"
+
+namespace quorate::server::consul {
+namespace {
+
+// What other hosts are most likely to reach this one at.
+std::string OwnAddress(const ServeConfig& config, const std::vector<ClientAddress>& http) {
+  if (!config.consul->advertise_address.empty()) return config.consul->advertise_address;
+  for (const ClientAddress& address : http) {
+    const std::string& host = address.at.host;
+    if (address.at.port != 0 && host != "127.0.0.1" && host != "localhost" && host != "::1" &&
+        !frontend::consul::IsAnyAddress(host))
+      return host;
+  }
+  return config.advertise_peer.host.empty() ? "127.0.0.1" : config.advertise_peer.host;
+}
+
+class OpenPort final : public Port {
+ public:
+  OpenPort(const Surroundings& around, frontend::consul::Options options)
+      : around_(around),
+        api_(std::move(options), {around.backend, around.host.machine().consul(), around.executor, around.clock,
+                                  around.random, [this] { return Members(); }, [this] { return Metrics(); }}),
+        listener_(around.reactor,
+                  {.max_connections = around.descriptors, .http1_body_bytes = frontend::consul::kBodyBytesMax}, nullptr,
+                  &api_) {}
+  ~OpenPort() override { listener_.Close(); }
+
+  Status Listen(const std::vector<ClientAddress>& addresses) {
+    if (addresses.empty()) return {};
+    const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", around_.config.etcd_tls);
+    if (!tls.ok()) return tls.status();
+    for (const ClientAddress& address : addresses) {
+      const Status bound = listener_.Bind(address.at.host, address.at.port, address.tls ? *tls : nullptr).status();
+      if (!bound.ok()) return {bound.code(), "--listen-consul: " + bound.message()};
+    }
+    listener_.Accept();
+    return {};
+  }
+
+  std::string Metrics() const override {
+    using namespace coord::consul;
+    const Store& store = around_.host.machine().consul().store();
+    Exposition out;
+    out.Counter("quorate_consul_requests_total", "Requests to Consul's HTTP API.", api_.counts().requests);
+    out.Counter("quorate_consul_denied_total", "Of them, those that ACLs refused.", api_.counts().denied);
+    out.Counter("quorate_consul_failed_total", "Of them, those answered with status 500.", api_.counts().failed);
+    out.Gauge("quorate_consul_connections", "Open connections to it.", listener_.metrics().connections_open);
+    out.Gauge("quorate_consul_blocked_queries", "Queries that wait for a change.", api_.blocked());
+    out.Gauge("quorate_consul_keys", "Keys of its KV store.", store.count<Entry>());
+    out.Gauge("quorate_consul_sessions", "Its sessions.", store.count<Session>());
+    out.Gauge("quorate_consul_nodes", "Nodes in the catalogue.", store.count<coord::consul::Node>());
+    out.Gauge("quorate_consul_service_instances", "Instances in the catalogue.", store.count<Service>());
+    out.Gauge("quorate_consul_checks", "Checks in the catalogue.", store.count<Check>());
+    out.Gauge("quorate_consul_state_bytes", "What all this counts towards the quota.", store.bytes());
+    return out.Take();
+  }
+
+ private:
+  std::vector<frontend::consul::Member> Members() const {
+    std::set<ReplicaId> alive = around_.linked();
+    alive.insert(around_.backend.cluster().self);
+    std::vector<frontend::consul::Member> members;
+    for (const coord::MemberInfo& member : around_.host.backend().members()) {
+      const Result<HostPort> peer = ParseAddress(member.peer_urls.empty() ? "" : member.peer_urls[0]);
+      const HostPort at = peer.ok() ? *peer : HostPort{member.name};
+      members.push_back({member.id, member.name, at.host, at.port, !member.learner, alive.contains(member.id)});
+    }
+    return members;
+  }
+
+  const Surroundings around_;
+  frontend::consul::Api api_;
+  net::Listener listener_;
+};
+
+Result<std::unique_ptr<Port>> OpenAt(const Port::Surroundings& around, const std::vector<ClientAddress>& http,
+                                     const std::vector<HostPort>& /*dns*/, bool removes_members) {
+  frontend::consul::Options options = around.config.consul->api;
+  options.node = around.config.name;
+  options.address = OwnAddress(around.config, http);
+  options.removes_members = removes_members;
+  auto port = std::make_unique<OpenPort>(around, std::move(options));
+  RETURN_IF_ERROR(port->Listen(http));
+  return std::unique_ptr<Port>(std::move(port));
+}
+
+}  // namespace
+
+bool Port::IsWanted(const ServeConfig& config) {
+  return config.consul != nullptr && config.consul->opens();
+}
+
+Result<std::unique_ptr<Port>> Port::Open(const Surroundings& around) {
+  return OpenAt(around, around.config.consul->listen, around.config.consul->listen_dns, true);
+}
+
+Result<std::unique_ptr<Port>> Port::Open(const Surroundings& around, const std::vector<ClientAddress>& http,
+                                         const std::vector<HostPort>& dns) {
+  return OpenAt(around, http, dns, false);
+}
+
+}  // namespace quorate::server::consul
