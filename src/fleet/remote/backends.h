@@ -8,8 +8,10 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "base/accounts.h"
+#include "coord/space/types.h"
 #include "coord/spaces.h"
 
 namespace quorate::fleet {
@@ -23,9 +25,12 @@ class Backends final : public coord::Spaces {
 
   void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) override;
   std::shared_ptr<coord::Backend> Find(GroupId group) override;
-  // Whether its backend asks the copy on this node.
-  bool IsHere(GroupId group) const;
-  // `changed` is called when a backend's cluster() may have, before the answers that would show it.
+  // The node whose copy a backend that is held asks now; 0: none.
+  ReplicaId ServedBy(GroupId group) const;
+  // The URLs at which a node leads to a space, for its member list. Without, that names none.
+  using Addresses = std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)>;
+  void NameAddressesBy(Addresses addresses);
+  // `changed` is called when a backend's cluster() or its node may have, before the answers that would show it.
   void OnViews(std::function<void(GroupId)> changed);
   Accounts accounts() const;  // all are 0 when nobody asks or watches
 

@@ -1,0 +1,144 @@
+#include "fleet/remote/backends.h"
+
+#include <map>
+#include <utility>
+
+#include "base/bug.h"
+#include "coord/space/texts.h"
+#include "fleet/fleet.h"
+#include "fleet/remote/space_backend.h"
+
+namespace quorate::fleet {
+
+class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObserver {
+ public:
+  explicit Parts(Fleet& fleet) : commons{fleet.site(), fleet.copies(), *this} { commons.copies.Observe(this); }
+  ~Parts() override {
+    for (auto& [group, space] : spaces) space.calls().Forget();  // what waits may hold a watch or a download
+    commons.copies.StopObserving(this);
+    if (timer_ != 0) commons.site.node.executor.Cancel(timer_);
+  }
+
+  remote::SpaceBackend* Find(GroupId group) {
+    const auto found = spaces.find(group);
+    return found == spaces.end() ? nullptr : &found->second;
+  }
+
+  remote::SpaceBackend& Open(GroupId group) {
+    const auto [space, fresh] = spaces.try_emplace(group, commons, group);
+    if (fresh) space->second.route().Look();
+    TickLater();
+    return space->second;
+  }
+
+  remote::Commons commons;
+  std::map<GroupId, remote::SpaceBackend> spaces;  // that are in use
+
+ private:
+  void TickLater() {
+    if (timer_ != 0 || spaces.empty()) return;
+    timer_ = commons.site.node.executor.After(remote::kTickNs, [this] {
+      for (auto at = spaces.begin(); at != spaces.end();) {
+        const bool used = at->second.Tick();
+        if (!used) at->second.route().Leave();
+        at = used ? std::next(at) : spaces.erase(at);
+      }
+      timer_ = 0;
+      TickLater();
+    });
+  }
+
+  void OnMessage(ReplicaId node, GroupId group, const Bytes& message) override {
+    using remote::Say;
+    Say say = Say::kEnter;
+    std::uint64_t id = remote::kNoId;
+    if (!remote::Wire(message).Get(&say, &id)) return;
+    if (say == Say::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
+      for (auto& [any, space] : spaces) space.OnMessage(space.route().node(), message);
+    } else if (spaces.contains(group) || commons.copies.Find(group) != nullptr) {
+      Open(group).OnMessage(node, message);
+    } else if (say == Say::kView) {
+      commons.ToDesk(node, group, remote::Encode(Say::kLeave, remote::kNoId));
+    } else if (say == Say::kEnter || (say >= Say::kPropose && say < Say::kView)) {
+      commons.FromDesk(node, group, remote::Encode(Say::kNotHere, id));
+    }
+  }
+  void OnLost(ReplicaId node) override {
+    for (auto& [group, space] : spaces) space.desk().OnLost(node);
+    OnSilent(node);
+  }
+  void OnSilent(ReplicaId node) override {
+    for (auto& [group, space] : spaces) space.OnSilent(node);
+  }
+  void OnDrained(GroupId group) override {
+    if (remote::SpaceBackend* space = Find(group)) space->desk().OnDrained();
+  }
+
+  void OnTableChanged() override {
+    for (auto& [group, space] : spaces) space.route().Look();
+  }
+  void OnCopyBegun(Copy& copy) override {
+    remote::SpaceBackend* space = Find(copy.spec().group);
+    if (space == nullptr || space->desk().copy() == &copy) return;  // another observer has asked for it just now
+    space->desk().SetCopy(&copy);
+    space->route().Look();
+  }
+  void OnApplied(Copy& copy) override {
+    if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnApplied();
+  }
+  void OnCopyEnds(Copy& copy) override {
+    if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnCopyEnds();
+  }
+
+  env::TimerId timer_ = 0;
+};
+
+Backends::Backends(Fleet& fleet) : parts_(std::make_unique<Parts>(fleet)) {}
+
+Backends::~Backends() = default;
+
+void Backends::Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) {
+  if (name == coord::kDefaultSpace) return done(coord::kFleetGroup);
+  Site& site = parts_->commons.site;
+  const auto look = [&site, name]() -> Result<GroupId> {
+    const coord::Space* row = site.table().Named(name);
+    if (row == nullptr) return coord::errors::NoSuchSpace(name);
+    if (row->phase > coord::Space::Phase::kServing) return coord::errors::SpaceDeleted();
+    return row->group;
+  };
+  if (const Result<GroupId> known = look(); known.ok()) return done(known);
+  site.first_group.backend().ReadBarrier(
+      {}, [look, done = std::move(done), alive = std::weak_ptr(parts_->commons.alive)](const Status& passed) {
+        if (!alive.expired()) done(passed.ok() ? look() : coord::errors::NoLeader());
+      });
+}
+
+std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {
+  if (group != coord::kFleetGroup) return parts_->Open(group).Hold();
+  return {std::shared_ptr<void>(), &parts_->commons.site.first_group.backend()};
+}
+
+ReplicaId Backends::ServedBy(GroupId group) const {
+  remote::SpaceBackend* space = parts_->Find(group);
+  return space == nullptr ? ReplicaId() : space->route().node();
+}
+
+void Backends::OnViews(std::function<void(GroupId)> changed) {
+  parts_->commons.on_view = std::move(changed);
+}
+
+void Backends::NameAddressesBy(Addresses addresses) {
+  parts_->commons.addresses = std::move(addresses);
+}
+
+Accounts Backends::accounts() const {
+  const remote::Commons& commons = parts_->commons;
+  std::uint64_t at_desks = 0;
+  for (auto& [group, space] : parts_->spaces) at_desks += space.desk().held();
+  return {{"bytes asked of spaces", commons.asked.used},
+          {"bytes proposed to spaces", commons.proposed.used},
+          {"watches and waits in spaces", commons.watches.used},
+          {"held for other nodes", at_desks}};
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,58 @@
+// Commons: what the backends and desks of all spaces have of their node, and the bounds that they share (share.h).
+//
+// Owned by Backends. Thread rule: the home thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+
+#include "fleet/copies.h"
+#include "fleet/remote/backends.h"
+#include "fleet/remote/lanes.h"
+#include "fleet/remote/share.h"
+
+namespace quorate::fleet::remote {
+
+class Desk;
+
+inline constexpr std::uint64_t kTickNs = 100'000'000;
+inline constexpr std::uint64_t kRequestBytes = 2048;  // what one weighs besides its own: so their number is bounded too
+
+struct Commons {
+  Site& site;
+  Copies& copies;
+  Lanes::Receiver& receiver;
+  Lanes lanes{site.router, Channel::kRemote, site.node.executor, receiver};
+
+  Pool asked{.size = 256 << 20, .least = 8 * kRequestBytes};  // by this node's clients; more is refused
+  // With this node's copies, which may all send it over one link; more waits, at the desks in `hungry`.
+  Pool proposed{.size = 32 << 20, .least = 2 * kRequestBytes};
+  Pool watches{.size = 1 << 20, .least = 16};  // and waits for tickets
+  std::list<std::shared_ptr<Desk*>> hungry = {};
+  bool feeds = false;
+
+  std::uint64_t last_id = 0;
+  std::function<void(GroupId)> on_view = nullptr;
+  Backends::Addresses addresses = nullptr;
+  std::shared_ptr<const bool> alive = std::make_shared<const bool>(true);
+
+  void Post(std::function<void()> task) const {
+    site.node.executor.Post([task = std::move(task), still = std::weak_ptr(alive)] {
+      if (!still.expired()) task();
+    });
+  }
+  // This node's own desk hears it at once, so that nothing overtakes it; what that says comes in a later turn.
+  void ToDesk(ReplicaId node, GroupId group, std::string message) {
+    if (node != site.self) return lanes.Send(node, group, std::move(message));
+    receiver.OnMessage(node, group, Bytes(std::move(message)));
+  }
+  void FromDesk(ReplicaId node, GroupId group, std::string message) {
+    if (node != site.self) return lanes.Send(node, group, std::move(message));
+    Post([this, group, bytes = Bytes(std::move(message))] { receiver.OnMessage(site.self, group, bytes); });
+  }
+};
+
+}  // namespace quorate::fleet::remote

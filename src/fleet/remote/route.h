@@ -1,0 +1,61 @@
+// Route: which copy of a space this node asks, and what it has seen of the space. The copy here is best, then the
+// leader's, then any that is wanted, then one that is leaving. A better one is asked to take this node as its guest
+// before the present one is left.
+//
+// Owned by SpaceBackend. Thread rule: the home thread.
+// Invariant: seen() covers all that a client here was told by another copy than the present one. So to its clients a
+// node is one member, whose state never goes back.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+
+#include "fleet/remote/desk.h"
+
+namespace quorate::fleet::remote {
+
+class Route {
+ public:
+  Route(Commons& commons, GroupId group, Desk& desk, std::function<void()> changed)
+      : commons_(commons), group_(group), desk_(desk), changed_(std::move(changed)) {}
+
+  ReplicaId node() const { return node_; }  // 0: there is none now
+  Copy* here() const { return node_ == commons_.site.self ? desk_.copy() : nullptr; }
+  bool deleted() const { return deleted_; }
+  LogIndex seen() const;
+  Revision seen_revision() const { return seen_revision_; }
+  coord::ClusterView view() const;
+  void Send(ReplicaId to, std::string message) const { commons_.ToDesk(to, group_, std::move(message)); }
+  bool HasRoom() const { return commons_.lanes.HasRoom(node_, group_); }
+
+  void Look();
+  void Tick();
+  void See(ReplicaId from, const coord::ClusterView& view);
+  void OnView(ReplicaId from, const coord::ClusterView& view);
+  void Shun(ReplicaId node);  // for a while: it has refused, or does not answer
+  void Leave();
+
+ private:
+  ReplicaId Best(const coord::Space* row) const;
+  void Take(ReplicaId node);
+  void AskWhetherDeleted();
+
+  Commons& commons_;
+  const GroupId group_;
+  Desk& desk_;
+  const std::function<void()> changed_;
+  ReplicaId node_, entering_;
+  std::set<ReplicaId> shunned_;
+  coord::ClusterView view_;  // as node_ said last
+  LogIndex seen_;
+  Revision seen_revision_ = 0;
+  std::uint64_t ticks_ = 0, ticks_entering_ = 0, ticks_leaderless_ = 0;
+  bool table_knows_ = false;  // it has come so far that it names the space if there is one
+  bool asks_table_ = false;
+  bool deleted_ = false;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet::remote
