@@ -62,6 +62,7 @@ class GrpcChannel::Impl : public std::enable_shared_from_this<GrpcChannel::Impl>
 
   ChannelState state = ChannelState::kIdle;
   ChannelMetrics metrics;
+  std::string space;
   std::shared_ptr<H2ClientSession> session;
 
  private:
@@ -106,6 +107,7 @@ class GrpcChannel::Impl : public std::enable_shared_from_this<GrpcChannel::Impl>
     session = std::make_shared<H2ClientSession>(reactor_, std::move(stream), options_, authority, tls_ != nullptr,
                                                 metrics, std::move(events));
     const auto running = session;
+    running->NameSpace(space);
     running->Start();
   }
 
@@ -149,7 +151,9 @@ GrpcChannel::~GrpcChannel() {
   impl_->Destroy();
 }
 
-void GrpcChannel::Connect(const std::string& host, std::uint16_t port, std::shared_ptr<env::TlsContext> tls) {
+void GrpcChannel::Connect(const std::string& host, std::uint16_t port, std::shared_ptr<env::TlsContext> tls,
+                          std::string space) {
+  impl_->space = std::move(space);
   impl_->Connect(host, port, std::move(tls));
 }
 

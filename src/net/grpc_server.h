@@ -60,6 +60,7 @@ class ServerCall {
   virtual std::string peer() const = 0;           // for the log
   // The common name of the client's verified certificate; empty without one.
   virtual std::string certificate_name() const { return {}; }
+  virtual const Entrance* entrance() const { return nullptr; }  // of its connection (net/entrance.h)
 };
 
 class CallHandler {

@@ -112,6 +112,10 @@ void H1Exchange::Release() {
   session_.TakeOutput(std::exchange(reserved_, 0));
 }
 
+const Entrance* H1Exchange::entrance() const {
+  return session_.entrance();
+}
+
 std::string H1Exchange::peer() const {
   return session_.peer();
 }

@@ -44,6 +44,7 @@ class H1Exchange : public HttpExchange {
   void WhenRoom(AnswerSize size, std::function<void()> start) override;
   void Reserve(std::size_t bytes) override;
   std::string peer() const override;
+  const Entrance* entrance() const override;
 
   void Run(HttpService& service, HttpRequest request);
   bool ended() const { return ended_; }

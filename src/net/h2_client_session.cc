@@ -327,6 +327,7 @@ ClientCall* H2ClientSession::StartCall(std::string_view path, std::string messag
     if (timeout_ns != std::exchange(timeout_ns_, timeout_ns)) timeout_text_ = FormatTimeout(timeout_ns);
     fields_.push_back(CopiedField("grpc-timeout", timeout_text_));
   }
+  if (!space_.empty()) fields_.push_back(CopiedField("quorate-space", space_));
   if (metadata != nullptr) {
     for (const auto& [name, value] : *metadata) fields_.push_back(AnyField(name, value));
   }

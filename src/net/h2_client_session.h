@@ -31,6 +31,7 @@ class H2ClientSession final : public H2Transport {
   ~H2ClientSession() override;
 
   void Start();
+  void NameSpace(std::string space) { space_ = std::move(space); }
   ClientCall* StartCall(std::string_view path, std::string message, bool unary, ClientCallHandler* handler,
                         std::uint64_t timeout_ns, const CallMetadata* metadata);
   void CloseSoon();  // at the end of this turn
@@ -53,6 +54,7 @@ class H2ClientSession final : public H2Transport {
 
   const ChannelOptions options_;
   const std::string authority_;
+  std::string space_;
   const bool secure_;  // over TLS
   ChannelMetrics& metrics_;
   Events events_;

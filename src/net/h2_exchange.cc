@@ -53,6 +53,10 @@ void H2Exchange::Reserve(std::size_t bytes) {
   call_.Reserve(bytes);
 }
 
+const Entrance* H2Exchange::entrance() const {
+  return call_.entrance();
+}
+
 std::string H2Exchange::peer() const {
   return call_.peer();
 }

@@ -66,6 +66,11 @@ class NewConnection final : public StreamEvents,
                         "it speaks TLS, and this address does not: write http:// there (the clients' port speaks TLS "
                         "with --cert-file and --key-file)");
     }
+    if (std::string name = stream_->server_name(); !name.empty()) {
+      Entrance named = entrance() == nullptr ? Entrance() : *entrance();
+      named.server_name = std::move(name);
+      stream_->entrance = std::make_shared<Entrance>(std::move(named));
+    }
     if (agreed == "h2" || (agreed.empty() && std::string_view(seen_).starts_with(kPreface))) {
       Become(std::make_shared<H2ServerSession>(context_, std::move(stream_)));
     } else {
@@ -74,6 +79,7 @@ class NewConnection final : public StreamEvents,
   }
   void OnWritable() override {}
   void Drain() override { Abort(); }
+  const Entrance* entrance() const override { return stream_->entrance.get(); }
   void Abort() override {
     if (stream_ == nullptr) return;
     const auto self = shared_from_this();
@@ -216,23 +222,42 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     });
   }
 
-  void Assign(Acceptor::Protocol::socket socket, const std::shared_ptr<env::TlsContext>& tls) {
-    if (assigned + AtOthers() >= limits.max_connections) {
-      ++metrics.connections_refused;
-      return;  // the socket closes itself
-    }
-    if (port->size() == 1 || (tls == nullptr && HasRoom())) {
-      ++assigned;
-      return Add(std::move(socket), tls.get());
-    }
-    HandOver([socket = std::move(socket), tls](Impl& taker) mutable { taker.Add(std::move(socket), tls.get()); });
+  // `own`: those of its address, where that is one among many.
+  bool Refuses(std::size_t own) {
+    const std::size_t open = assigned + AtOthers() + static_cast<std::size_t>(place.use_count() - 1);
+    if (open + own / 4 < limits.max_connections) return false;
+    ++metrics.connections_refused;
+    return true;
   }
 
-  void Add(Acceptor::Protocol::socket socket, env::TlsContext* tls) {
-    ++metrics.connections_accepted;
-    ++metrics.connections_open;
+  void Assign(Acceptor::Protocol::socket socket, const std::shared_ptr<env::TlsContext>& tls,
+              const std::shared_ptr<Address>& address = nullptr, const Listener::Take& take = nullptr) {
+    if (Refuses(static_cast<std::size_t>(address.use_count()))) return;  // the socket closes itself
+    if (take) return take(Wrap(std::move(socket), tls.get(), {address, {}, place}));
+    if (port->size() == 1 || (tls == nullptr && HasRoom())) {
+      ++assigned;
+      return Add(Wrap(std::move(socket), tls.get(), {address}));
+    }
+    HandOver([socket = std::move(socket), tls, address](Impl& taker) mutable {
+      taker.Add(taker.Wrap(std::move(socket), tls.get(), {address}));
+    });
+  }
+
+  std::unique_ptr<Stream> Wrap(Acceptor::Protocol::socket socket, env::TlsContext* tls, Entrance entrance) const {
     std::unique_ptr<Stream> stream = std::make_unique<TcpStream>(context.reactor, std::move(socket));
     if (tls != nullptr) stream = TlsStream::Accept(context.reactor, std::move(stream), *tls);
+    if (entrance.address != nullptr) stream->entrance = std::make_shared<Entrance>(std::move(entrance));
+    return stream;
+  }
+
+  static void DrainIfRemoved(ServerConnection& connection) {
+    const Entrance* entrance = connection.entrance();
+    if (entrance != nullptr && entrance->address != nullptr && entrance->address->removed) connection.Drain();
+  }
+
+  void Add(std::unique_ptr<Stream> stream) {
+    ++metrics.connections_accepted;
+    ++metrics.connections_open;
     auto connection = std::make_shared<NewConnection>(context, std::move(stream));
     connections.emplace(connection.get(), connection);
     connection->Start();
@@ -241,6 +266,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   void StopAccepting() {
     accepting = false;
     for (const auto& acceptor : acceptors) acceptor->Close();
+    for (const auto& [address, acceptor] : added) acceptor->Close();
   }
 
   void Close() {
@@ -265,6 +291,8 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   std::atomic<bool> accepting = true;
   ServerMetrics metrics;
   std::vector<std::shared_ptr<Acceptor>> acceptors;
+  std::map<const Address*, std::shared_ptr<Acceptor>> added;
+  const std::shared_ptr<const bool> place = std::make_shared<const bool>(true);  // held by each that was given away
   boost::asio::steady_timer stuck_check;
   bool checking = false;
   struct {
@@ -327,6 +355,37 @@ Result<std::uint16_t> Listener::Listen(const std::string& host, std::uint16_t po
   Result<std::uint16_t> bound = Bind(host, port, std::move(tls));
   if (bound.ok()) Accept();
   return bound;
+}
+
+Result<std::shared_ptr<Address>> Listener::Add(const std::string& host, std::uint16_t port,
+                                               std::shared_ptr<env::TlsContext> tls, std::string label, Take take) {
+  auto address = std::make_shared<Address>();
+  address->label = std::move(label);
+  const auto acceptor = std::make_shared<Acceptor>(
+      impl_->context.reactor.context(),
+      [impl = impl_.get(), tls = std::move(tls), address, take = std::move(take)](Acceptor::Protocol::socket socket) {
+        impl->Assign(std::move(socket), tls, address, take);
+      });
+  RETURN_IF_ERROR(acceptor->Bind(host, port).status());
+  acceptor->Accept();
+  impl_->added.emplace(address.get(), acceptor);
+  return address;
+}
+
+void Listener::Remove(const std::shared_ptr<Address>& address) {
+  address->removed = true;
+  impl_->added.extract(address.get()).mapped()->Close();
+  for (Impl* one : *impl_->port) {
+    boost::asio::post(one->context.reactor.context(), [weak = one->weak_from_this()] {
+      if (const auto impl = weak.lock()) impl->ForEach(Impl::DrainIfRemoved);
+    });
+  }
+}
+
+void Listener::Serve(std::unique_ptr<Stream> stream) {
+  if (impl_->Refuses(0)) return;
+  ++impl_->assigned;
+  impl_->Add(std::move(stream));
 }
 
 void Listener::Drain(std::function<void()> done) {

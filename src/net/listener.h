@@ -20,6 +20,7 @@
 #include "base/result.h"
 #include "base/time_histogram.h"
 #include "env/posix/tls_context.h"
+#include "net/entrance.h"
 #include "net/grpc_server.h"
 #include "net/h2_transport.h"
 #include "net/reactor.h"
@@ -97,6 +98,7 @@ class ServerConnection {
   virtual void Abort() = 0;  // at once
   // Closes it when it has taken nothing since `since_ns` of what it is owed.
   virtual void AbortIfStuck(std::uint64_t since_ns) { (void)since_ns; }
+  virtual const Entrance* entrance() const = 0;
 };
 
 // What a connection knows of its listener.
@@ -145,6 +147,14 @@ class Listener {
   void Accept();  // once, after Bind
   Result<std::uint16_t> Listen(const std::string& host, std::uint16_t port,
                                std::shared_ptr<env::TlsContext> tls = nullptr);  // both
+  // One more address, at any time after Accept; a failure concerns no other. Its connections bear `label` in their
+  // Entrance, and leave a fifth of the places that they find to others. With `take` they are only counted here, and
+  // speak what that likes.
+  using Take = std::function<void(std::unique_ptr<Stream>)>;
+  Result<std::shared_ptr<Address>> Add(const std::string& host, std::uint16_t port,
+                                       std::shared_ptr<env::TlsContext> tls, std::string label, Take take = nullptr);
+  void Remove(const std::shared_ptr<Address>& address);  // its connections are drained
+  void Serve(std::unique_ptr<Stream> stream);            // that was accepted elsewhere
   // Graceful: accepts nothing more, tells clients to go elsewhere, calls `done` when the last connection is closed.
   void Drain(std::function<void()> done);
   void Close();                          // at once; every open call gets its OnDone

@@ -113,6 +113,10 @@ std::optional<std::string> ServerCallImpl::metadata(std::string_view lower_case_
   return all;
 }
 
+const Entrance* ServerCallImpl::entrance() const {
+  return session_.entrance();
+}
+
 std::string ServerCallImpl::peer() const {
   return session_.peer();
 }

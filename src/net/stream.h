@@ -15,6 +15,7 @@
 namespace quorate::net {
 
 class Reactor;
+struct Entrance;
 
 class StreamEvents {
  public:
@@ -51,6 +52,9 @@ class Stream {
   virtual std::string protocol() const { return {}; }          // what ALPN agreed on; empty: nothing
   virtual std::string certificate_name() const { return {}; }  // common name of the other end's verified certificate
   virtual std::string failure() const { return {}; }  // why it is kClosed, when the other end did not just leave
+  virtual std::string server_name() const { return {}; }
+
+  std::shared_ptr<const Entrance> entrance;  // its listener's note; null: there is nothing to say
 };
 
 }  // namespace quorate::net

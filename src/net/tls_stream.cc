@@ -247,6 +247,10 @@ bool TlsStream::handshaking() const {
 std::string TlsStream::protocol() const {
   return impl_->session().protocol();
 }
+std::string TlsStream::server_name() const {
+  return impl_->session().server_name();
+}
+
 std::string TlsStream::certificate_name() const {
   return impl_->certificate_name();
 }

@@ -37,6 +37,7 @@ class TlsStream final : public Stream {
   std::string protocol() const override;
   std::string certificate_name() const override;
   std::string failure() const override;
+  std::string server_name() const override;
   const X509* certificate() const;  // the other end's, verified; or null
 
  private:

@@ -250,6 +250,11 @@ const X509* TlsSession::certificate() const {
   return established_ && SSL_get_verify_mode(ssl_) != SSL_VERIFY_NONE ? SSL_get0_peer_certificate(ssl_) : nullptr;
 }
 
+std::string TlsSession::server_name() const {
+  const char* name = SSL_get_servername(ssl_, TLSEXT_NAMETYPE_host_name);
+  return name == nullptr ? "" : name;
+}
+
 std::string TlsSession::certificate_name() const {
   return certificate() == nullptr ? "" : CommonName(certificate());
 }

@@ -59,6 +59,7 @@ class TlsSession {
   bool established() const { return established_; }
   // What ALPN agreed on; empty: nothing.
   std::string protocol() const;
+  std::string server_name() const;  // that the client has named; empty: none
   // The other end's, if it was asked for one and it was verified; else null.
   const X509* certificate() const;
   std::string certificate_name() const;  // its common name
