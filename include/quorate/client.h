@@ -42,6 +42,7 @@ struct ClientOptions {
   ClientTls tls = {};
   std::chrono::nanoseconds timeout = std::chrono::seconds(5);          // of a request, unless it says otherwise
   std::chrono::nanoseconds connect_timeout = std::chrono::seconds(2);  // to one member; then another is tried
+  std::string space = {};                                              // empty: the one that the endpoints lead to
 };
 
 inline constexpr std::chrono::nanoseconds kNoTimeout = std::chrono::nanoseconds::max();

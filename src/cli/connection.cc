@@ -86,11 +86,18 @@ void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArgu
   command.add_option(to + "password", arguments->password, "of " + to + "user, which is then a name alone");
 }
 
+void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments) {
+  CLI::Option* option =
+      command.add_option("--" + of + "space", arguments->space, "the space to work in, unless the address chooses one");
+  if (of.empty()) option->envname("QUORATE_SPACE");
+}
+
 void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments) {
   command
       .add_option("--endpoints", arguments->endpoints, "members to ask: host:port,... https://host:port, unix:///path")
       ->envname(Variable("ENDPOINTS"))
       ->capture_default_str();
+  AddSpaceOption(command, "", arguments);
   AddSecurityOptions(command, "", arguments);
   for (const char* name : {"cacert", "cert", "key", "user", "password"}) {
     std::string variable = name;
@@ -119,7 +126,7 @@ Result<std::vector<client::Endpoint>> Endpoints(const ConnectionArguments& argum
   }
   const bool asked = !arguments.cacert.empty() || !arguments.cert.empty() || arguments.insecure_skip_verify;
   if (!asked && arguments.endpoints.find("https://") == std::string::npos) {
-    return client::ParseEndpoints(arguments.endpoints);
+    return client::InSpace(arguments.space, client::ParseEndpoints(arguments.endpoints));
   }
   env::TlsOptions options;
   options.certificate_file = arguments.cert;
@@ -129,7 +136,7 @@ Result<std::vector<client::Endpoint>> Endpoints(const ConnectionArguments& argum
   options.http = true;
   const Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(std::move(options));
   if (!tls.ok()) return tls.status();
-  return client::ParseEndpoints(arguments.endpoints, *tls);
+  return client::InSpace(arguments.space, client::ParseEndpoints(arguments.endpoints, *tls));
 }
 
 Result<std::unique_ptr<client::EtcdClient>> MakeClient(const ConnectionArguments& arguments) {
@@ -155,7 +162,7 @@ Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments) {
   } else {
     // Once for a user of a cluster, however many clients are made.
     static std::map<std::pair<std::string, std::string>, std::string> typed;
-    std::string& password = typed[{arguments.endpoints, arguments.user}];
+    std::string& password = typed[{arguments.endpoints + "=" + arguments.space, arguments.user}];
     if (password.empty()) {
       Result<std::string> answer = AskPassword("Password of " + arguments.user + ": ");
       if (!answer.ok()) return answer.status();

@@ -34,6 +34,7 @@ struct ConnectionArguments {
   bool insecure_skip_verify = false;
   std::string user;  // NAME or NAME:PASSWORD
   std::string password;
+  std::string space;
   FenceArguments fence;  // of the commands that write
 
   std::uint64_t timeout_ns() const { return static_cast<std::uint64_t>(timeout_seconds * 1e9); }
@@ -44,6 +45,8 @@ std::string Variable(const std::string& name);
 
 // Registers the flags for TLS and for a user: --cacert and so on, --dest-cacert when `of` is "dest-".
 void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
+// The same of --space.
+void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
 // Registers --endpoints, those flags and --json, and --timeout with its default.
 void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments);
 void AddConnectionOptions(CLI::App& command, ConnectionArguments* arguments);

@@ -16,7 +16,7 @@ using server::FlagSpec;
 
 constexpr std::string_view kFiles = " --config --cacert --cert --key ";
 constexpr std::string_view kConnection =
-    " --endpoints --cacert --cert --key --insecure-skip-tls-verify --user --password --timeout ";
+    " --endpoints --space --cacert --cert --key --insecure-skip-tls-verify --user --password --timeout ";
 
 const FlagSpec* SpecOf(const CLI::App& command, const CLI::Option& option) {
   if (!IsServe(command) || option.get_lnames().empty()) return nullptr;

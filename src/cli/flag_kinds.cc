@@ -27,10 +27,12 @@ constexpr Kind kKinds[] = {
     {FlagKind::kList, " --endpoints --to --peer --pids --ignore --servers --voters --on SERVERS ENDPOINT DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
+     "--spaces "
      "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep --if-version REVISION "
      "--copies --moves-at-once TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
+     "--space --from-space --dest-space "
      "--from-cacert --from-cert --from-key --from-user --from-password --new-user-password --config --consistency "
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "

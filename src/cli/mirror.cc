@@ -146,6 +146,7 @@ void AddMirror(CLI::App& app, Action* action) {
   command->add_option("--rev", arguments->revision, "only the changes from this revision on; 0 = all keys first")
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{INT64_MAX}));
   AddConnectionOptions(*command, &arguments->from);
+  AddSpaceOption(*command, "dest-", &arguments->to);
   AddSecurityOptions(*command, "dest-", &arguments->to);
   command->footer(
       "It runs until Ctrl-C, and prints every half minute how many keys were written. Leases are not copied: keys stay "

@@ -61,4 +61,13 @@ Result<std::vector<Endpoint>> ParseEndpoints(std::string_view list, const std::s
   return endpoints;
 }
 
+Result<std::vector<Endpoint>> InSpace(const std::string& space, Result<std::vector<Endpoint>> endpoints) {
+  if (!endpoints.ok()) return endpoints;
+  for (const char c : space) {
+    if (c <= ' ' || c > '~') return Status::InvalidArgument("a space's name has small letters, digits and dashes");
+  }
+  for (Endpoint& endpoint : *endpoints) endpoint.space = space;
+  return endpoints;
+}
+
 }  // namespace quorate::client

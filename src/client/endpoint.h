@@ -18,6 +18,7 @@ struct Endpoint {
   std::string host;  // or a socket file, "unix://PATH", which has no port and no TLS
   std::uint16_t port = 0;
   std::shared_ptr<env::TlsContext> tls = nullptr;  // null: without TLS
+  std::string space = {};                          // that calls name; empty: the one that the address leads to
   std::string ToString() const;
   std::string Url() const;  // what ParseEndpoints takes for the same
   friend bool operator==(const Endpoint&, const Endpoint&) = default;
@@ -27,5 +28,6 @@ struct Endpoint {
 // wrong. What has no scheme speaks TLS if there is a `tls`; https needs one.
 Result<std::vector<Endpoint>> ParseEndpoints(std::string_view list,
                                              const std::shared_ptr<env::TlsContext>& tls = nullptr);
+Result<std::vector<Endpoint>> InSpace(const std::string& space, Result<std::vector<Endpoint>> endpoints);
 
 }  // namespace quorate::client

@@ -107,7 +107,19 @@ struct Load {
   ConnectionArguments connection;
   LoadOptions load;
   std::string pids;
+  std::size_t spaces = 0;
 };
+
+// Connections take these in turn: so they are spread evenly over both spaces and members.
+std::vector<client::Endpoint> OverSpaces(const std::vector<client::Endpoint>& members, std::size_t spaces) {
+  std::vector<client::Endpoint> all;
+  for (std::size_t round = 0; round < members.size(); ++round) {
+    for (std::size_t space = 0; space < spaces; ++space) {
+      all.emplace_back(members[(round + space) % members.size()]).space += std::to_string(space);
+    }
+  }
+  return all;
+}
 
 int RunOneLoad(const std::string& command, Load& arguments) {
   Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
@@ -115,7 +127,7 @@ int RunOneLoad(const std::string& command, Load& arguments) {
   Result<std::vector<int>> pids = ParsePids(arguments.pids);
   if (!pids.ok()) return FailToRun(command, "--pids: " + pids.status().message());
   LoadOptions& load = arguments.load;
-  load.endpoints = *std::move(endpoints);
+  load.endpoints = arguments.spaces == 0 ? *std::move(endpoints) : OverSpaces(*endpoints, arguments.spaces);
   load.pids = *std::move(pids);
   const Result<LoadReport> report = RunLoad(load);
   if (!report.ok())
@@ -142,6 +154,13 @@ void AddLoad(CLI::App& bench, LoadKind kind, Action* action) {
       ->capture_default_str();
   AddLoadOptions(*command, &arguments->load);
   command->add_option("--pids", arguments->pids, "server processes whose CPU and memory are measured, too");
+  if (kind == LoadKind::kPut) {
+    command
+        ->add_option("--spaces", arguments->spaces,
+                     "spread the connections over so many: --space with 0, 1, ... behind it")
+        ->check(CLI::Range(1, 10000))
+        ->needs("--space");
+  }
   if (kind == LoadKind::kGet) {
     command->add_flag("--serializable", arguments->load.serializable,
                       "from the asked member's state, which may be behind");

@@ -63,7 +63,7 @@ void ServerLink::OnState(net::ChannelState state, const Status& why) {
 }
 
 void ServerLink::Connect() {
-  channel_.Connect(endpoints_[at_].host, endpoints_[at_].port, endpoints_[at_].tls);
+  channel_.Connect(endpoints_[at_].host, endpoints_[at_].port, endpoints_[at_].tls, endpoints_[at_].space);
 }
 
 }  // namespace quorate::cli

@@ -91,6 +91,8 @@ void AddImport(CLI::App& app, Action* action) {
       ->capture_default_str();
   etcd->add_flag("--json", arguments->to.json, "one JSON object in the end, for scripts");
   AddFenceOptions(*etcd, &arguments->to.fence);
+  AddSpaceOption(*etcd, "", &arguments->to);
+  AddSpaceOption(*etcd, "from-", &arguments->from);
   AddSecurityOptions(*etcd, "", &arguments->to);
   AddSecurityOptions(*etcd, "from-", &arguments->from);
   etcd->footer(

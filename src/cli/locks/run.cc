@@ -84,10 +84,11 @@ Result<quorate::ClientOptions> LibraryOptions(const ConnectionArguments& connect
   const Result<client::ClientOptions> given = OptionsOf(connection);
   if (!given.ok()) return given.status();
   const bool unverified = connection.insecure_skip_verify;
-  return quorate::ClientOptions{given->user,
-                                given->password,
-                                {unverified, connection.cacert, connection.cert, connection.key, unverified},
-                                std::chrono::nanoseconds(given->timeout_ns)};
+  return quorate::ClientOptions{.user = given->user,
+                                .password = given->password,
+                                .tls = {unverified, connection.cacert, connection.cert, connection.key, unverified},
+                                .timeout = std::chrono::nanoseconds(given->timeout_ns),
+                                .space = connection.space};
 }
 
 // A run inside a run is the same actor: the outer one releases nothing while the inner one waits.

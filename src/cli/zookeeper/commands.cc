@@ -86,6 +86,7 @@ void AddImport(CLI::App& parent, Action* action) {
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
   AddAnswerOptions(*command, &all->to);
+  AddSpaceOption(*command, "", &all->to);
   AddSecurityOptions(*command, "", &all->to);
   AddSecurityOptions(*command, "from-", &all->from);
   command->footer(

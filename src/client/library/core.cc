@@ -92,7 +92,7 @@ std::uint64_t Client::Core::Operation::left_ns() const {
 
 Client::Core::Core(const std::string& endpoints, ClientOptions options)
     : options_(std::move(options)), process_(::getpid()), work_(context_.get_executor()), reactor_(context_) {
-  Result<std::vector<client::Endpoint>> members = Open(endpoints, options_.tls);
+  Result<std::vector<client::Endpoint>> members = client::InSpace(options_.space, Open(endpoints, options_.tls));
   if (!members.ok()) wrong_ = AsError(members.status());
   members_ = std::make_unique<client::Members>(
       reactor_, members.ok() ? std::move(members).value() : std::vector<client::Endpoint>(), options_);

@@ -95,7 +95,7 @@ void Members::Connect() {
   options.connect_timeout_ns = patience_ns_;
   channel_ = std::make_unique<net::GrpcChannel>(
       reactor_, options, [this, link](net::ChannelState state, const Status& why) { OnState(link, state, why); });
-  channel_->Connect(to.host, to.port, to.tls);
+  channel_->Connect(to.host, to.port, to.tls, to.space);
 }
 
 void Members::OnState(std::uint64_t link, net::ChannelState state, const Status& why) {
