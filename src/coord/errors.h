@@ -13,7 +13,7 @@
 
 namespace quorate::coord {
 
-// What a program asks for where people read the text. Never stored, and never sent: the numbers may change.
+// What a program asks for where people read the text. Nodes send each other these numbers: new ones go last.
 enum class Reason : std::uint16_t {
   kNone,  // an error that is not of this list
   kEmptyKey,

@@ -5,38 +5,19 @@
 #include <variant>
 
 namespace quorate::edge {
-namespace {
-
-// The group tells the size of whole records only. Keys alone are taken for as much, up to this: more than a connection
-// may hold, so it gets one such answer at a time.
-constexpr std::uint64_t kKeysBytesMax = 32 << 20;
-
-// All that `query` reads.
-std::vector<coord::SizeQuery> RangesOf(const coord::Query& query) {
-  std::vector<coord::SizeQuery> ranges;
-  if (const auto* range = std::get_if<coord::RangeQuery>(&query)) {
-    ranges.emplace_back().of = *range;
-    return ranges;
-  }
-  const coord::TxnRequest& txn = std::get<coord::TxnQuery>(query).txn;
-  for (const coord::Compare& compare : txn.compares) {
-    if (compare.target != coord::Compare::Target::kValue) continue;
-    ranges.emplace_back().of = coord::RangeQuery{{.key = compare.key, .end = compare.end}, {}};
-  }
-  for (const auto* branch : {&txn.success, &txn.failure}) {
-    for (const coord::RequestOp& op : *branch) {
-      ranges.emplace_back().of = coord::RangeQuery{std::get<coord::RangeRequest>(op), {}};
-    }
-  }
-  return ranges;
-}
-
-}  // namespace
 
 EdgeBackend::EdgeBackend(Home& home, env::Executor& executor, Intake intake)
-    : crossing_(home, executor, std::move(intake)),
+    : own_crossing_(std::make_unique<Crossing>(home, executor, std::move(intake))),
+      crossing_(*own_crossing_),
       home_(home),
       group_(home.backend()),
+      watches_(group_, crossing_, executor) {}
+
+EdgeBackend::EdgeBackend(Home& home, Shortcuts& onward, env::Executor& executor, Crossing& crossing)
+    : crossing_(crossing),
+      home_(home),
+      group_(home.backend()),
+      onward_(&onward),
       watches_(group_, crossing_, executor) {}
 
 EdgeBackend::~EdgeBackend() = default;
@@ -91,49 +72,42 @@ Result<std::unique_ptr<coord::SnapshotDownload>> EdgeBackend::OpenSnapshot(coord
 
 void EdgeBackend::ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
                               std::function<void(ReadOrNot)> done) {
-  std::vector<coord::SizeQuery> sizes = RangesOf(query);
-  std::uint64_t bytes_max = kKeysBytesMax;
-  for (coord::SizeQuery& size : sizes) {
-    if (!std::exchange(std::get<coord::RangeQuery>(size.of).range.keys_only, false)) bytes_max = UINT64_MAX;
-  }
+  Scale scale(query);
   const auto ask = [this](SmallReads::Trip& trip) {
+    if (SmallRead& read = trip.question; onward_ != nullptr) {
+      return onward_->ReadIfSmall(read.context, read.serializable, std::move(read.query), trip.Answerer());
+    }
     if (trip.question.serializable) return WeighAndRead(trip);
     group_.ReadBarrier(trip.question.context, [this, &trip](const Status& passed) {
       passed.ok() ? WeighAndRead(trip) : trip.Answer(Result<coord::Answer>(passed));
     });
   };
-  small_reads_.Begin({std::move(context), serializable, std::move(query), std::move(sizes), bytes_max}, std::move(done),
-                     ask);
+  small_reads_.Begin({std::move(context), serializable, std::move(query), std::move(scale)}, std::move(done), ask);
 }
 
 void EdgeBackend::WeighAndRead(SmallReads::Trip& trip) {
   SmallRead& read = trip.question;
-  std::uint64_t bytes = 0;
-  for (coord::SizeQuery& size : read.sizes) {
-    // The index tells it from inside the call. Who is refused is refused again below.
-    group_.Read(read.context, std::move(size), [&bytes](const Result<coord::Answer>& told) {
-      if (told.ok()) bytes += std::get<std::uint64_t>(told->body);
-    });
-  }
+  const std::uint64_t bytes = read.scale.Weigh(group_, read.context);
   if (bytes <= kSmallAnswerBytes) return group_.Read(read.context, std::move(read.query), trip.Answerer());
-  trip.Answer(NotSmall<coord::Query>{std::move(read.query), std::min(bytes, read.bytes_max)});
+  trip.Answer(NotSmall<coord::Query>{std::move(read.query), bytes});
 }
 
 void EdgeBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,
                                  std::function<void(ProposedOrNot)> done) {
   const auto ask = [this](auto& trip) {
-    const auto weighed = [this, &trip](const Result<coord::Answer>& size) {
-      if (!size.ok()) return trip.Answer(Result<coord::CommandOutcome>(size.status()));
-      const std::uint64_t bytes = std::get<std::uint64_t>(size->body);
-      coord::Command& asked = *trip.question.body;
-      if (bytes > kSmallAnswerBytes) return trip.Answer(NotSmall<coord::CommandBody>{std::move(asked.body), bytes});
-      group_.Propose(trip.question.context, std::move(asked), trip.Answerer());
-    };
-    const std::shared_ptr<const coord::CommandBody> body(trip.question.body, &trip.question.body->body);
-    group_.Read(trip.question.context, coord::SizeQuery{body}, weighed);
+    auto& [as, asked] = trip.question;
+    if (onward_ != nullptr) return onward_->ProposeIfSmall(as, std::move(asked), trip.Answerer());
+    const Result<std::uint64_t> bytes = Weigh(group_, as, asked.body);
+    if (!bytes.ok()) return trip.Answer(Result<coord::CommandOutcome>(bytes.status()));
+    if (*bytes > kSmallAnswerBytes) return trip.Answer(NotSmall<coord::CommandBody>{std::move(asked.body), *bytes});
+    group_.Propose(as, std::move(asked), trip.Answerer());
   };
-  small_proposals_.Begin({std::move(context), std::make_shared<coord::Command>(std::move(command))}, std::move(done),
-                         ask);
+  small_proposals_.Begin({std::move(context), std::move(command)}, std::move(done), ask);
+}
+
+bool EdgeBackend::idle() const {
+  return watches_.idle() && proposals_.empty() && reads_.empty() && checks_.empty() && small_reads_.empty() &&
+         small_proposals_.empty();
 }
 
 }  // namespace quorate::edge

@@ -26,6 +26,9 @@ namespace quorate::edge {
 class EdgeBackend final : public coord::Backend, public Shortcuts {
  public:
   EdgeBackend(Home& home, env::Executor& executor, Intake intake = {});
+  // Of a space, over the edge's one crossing. It is made on the edge's thread, and may be destroyed on home's once it
+  // was idle() and a task has gone home, back, and home again.
+  EdgeBackend(Home& home, Shortcuts& onward, env::Executor& executor, Crossing& crossing);
   ~EdgeBackend() override;
 
   void Propose(const coord::RequestContext& context, coord::Command command,
@@ -51,6 +54,7 @@ class EdgeBackend final : public coord::Backend, public Shortcuts {
 
   bool LagsWithEvents() { return watches_.feed().Lags(); }  // asked on home's thread
   Crossing& crossing() { return crossing_; }
+  bool idle() const;
 
  private:
   template <class Body>
@@ -62,16 +66,17 @@ class EdgeBackend final : public coord::Backend, public Shortcuts {
     coord::RequestContext context;
     bool serializable = false;
     coord::Query query;
-    std::vector<coord::SizeQuery> sizes;
-    std::uint64_t bytes_max = 0;
+    Scale scale;
   };
   using SmallReads = Trips<SmallRead, ReadOrNot>;
 
   void WeighAndRead(SmallReads::Trip& trip);  // at home
 
-  Crossing crossing_;
+  const std::unique_ptr<Crossing> own_crossing_;
+  Crossing& crossing_;
   Home& home_;
-  coord::Backend& group_;  // touched at home only
+  coord::Backend& group_;              // touched at home only
+  Shortcuts* const onward_ = nullptr;  // the same; of a group that may be on another node
   mutable Home::View view_;
   Watches watches_;
   Downloads downloads_{group_, crossing_};
@@ -80,7 +85,7 @@ class EdgeBackend final : public coord::Backend, public Shortcuts {
   Trips<Asked<coord::Query>, Result<coord::Answer>> reads_{crossing_};
   Trips<coord::RequestContext, Status> checks_{crossing_};
   SmallReads small_reads_{crossing_};
-  Trips<Asked<std::shared_ptr<coord::Command>>, ProposedOrNot> small_proposals_{crossing_};
+  Trips<Asked<coord::Command>, ProposedOrNot> small_proposals_{crossing_};
 };
 
 }  // namespace quorate::edge

@@ -2,7 +2,8 @@
 // thing itself) as one, for a group in another thread. Only small answers are made without the client having room for
 // them: else all requests that arrive together would be answered before the first answer is counted.
 //
-// Implemented by EdgeBackend, used by the frontend's KvService. Thread rule and answers as of coord::Backend.
+// Implemented by EdgeBackend and by the backends of spaces, used by the frontend's KvService. Thread rule and answers
+// as of coord::Backend.
 #pragma once
 
 #include <cstdint>
@@ -35,5 +36,19 @@ class Shortcuts {
   virtual void ProposeIfSmall(coord::RequestContext context, coord::Command command,
                               std::function<void(ProposedOrNot)> done) = 0;
 };
+
+// How large the answer to a RangeQuery or a TxnQuery will be, or that to a command. `group` has its state in this
+// thread, so its index tells that from inside the call.
+class Scale {
+ public:
+  explicit Scale(const coord::Query& query);
+  std::uint64_t Weigh(coord::Backend& group, const coord::RequestContext& context);  // once
+
+ private:
+  std::vector<coord::SizeQuery> sizes_;
+  std::uint64_t bytes_max_;
+};
+Result<std::uint64_t> Weigh(coord::Backend& group, const coord::RequestContext& context,
+                            const coord::CommandBody& body);
 
 }  // namespace quorate::edge

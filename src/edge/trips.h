@@ -55,6 +55,7 @@ class Trips {
     trip.place_ = open_.begin();
     crossing_.ToHome([&trip, ask = std::move(ask)] { ask(trip); }, std::as_bytes(std::span(&trip, 1)));
   }
+  bool empty() const { return open_.empty(); }
 
  private:
   Crossing& crossing_;

@@ -65,7 +65,13 @@ void WatchFeed::Add(coord::WatchHandle watch, const coord::RequestContext& conte
                     Stream* stream, std::function<void(Result<Revision>)> created) {
   Cancel(watch);
   request.id = static_cast<std::int64_t>(watch);
-  at_hub_.emplace(watch, group_.Watch(context, std::move(request), stream, std::move(created)));
+  beginning_.emplace(watch, std::move(created));
+  const auto begun = [this, watch](Result<Revision> began) { TellBegun(watch, std::move(began)); };
+  at_hub_.emplace(watch, group_.Watch(context, std::move(request), stream, begun));
+}
+
+void WatchFeed::TellBegun(coord::WatchHandle watch, Result<Revision> began) {
+  if (const auto created = beginning_.extract(watch)) created.mapped()(std::move(began));
 }
 
 void WatchFeed::Cancel(coord::WatchHandle watch) {
@@ -73,6 +79,7 @@ void WatchFeed::Cancel(coord::WatchHandle watch) {
   if (found == at_hub_.end()) return;
   group_.CancelWatch(found->second);
   at_hub_.erase(found);
+  TellBegun(watch, Status(StatusCode::kCancelled, {}));  // or its trip would never end
 }
 
 void WatchFeed::AskProgress(std::vector<coord::WatchHandle> watches,

@@ -64,6 +64,7 @@ class WatchFeed {
  private:
   struct Delivery;
 
+  void TellBegun(coord::WatchHandle watch, Result<Revision> began);
   void Send(Stream& stream, coord::WatchHandle watch, Revision revision, std::vector<coord::WatchEvent> events);
   void Deliver(Delivery& delivery);  // on the edge's thread
   void ResumeWhenTaken();
@@ -72,6 +73,7 @@ class WatchFeed {
   Crossing& crossing_;
   Receiver& receiver_;
   absl::btree_map<coord::WatchHandle, coord::WatchHandle> at_hub_;
+  absl::btree_map<coord::WatchHandle, std::function<void(Result<Revision>)>> beginning_;  // perhaps on another node
   Delivery* last_ = nullptr;  // good while the mailbox has last_mark_
   std::uint64_t last_mark_ = 0;
   bool resuming_ = false;

@@ -73,7 +73,7 @@ void Watches::OnEvents(coord::WatchHandle handle, Revision revision, std::vector
     watch->request.start_revision = events.front().event.kv.mod_revision;
     coord::RequestContext context;
     context.who = coord::ServerIdentity();  // rights are judged once, when a watch is created
-    return Begin(handle, std::move(context), [](const Result<Revision>& began) { CHECK(began.ok()); });
+    return Begin(handle, std::move(context), [](const Result<Revision>&) {});  // only a deleted space refuses
   }
   watch->sink->real->OnEvents(watch->request.id, revision, std::move(events));
   watch = FindBegun(handle);  // the sink may have cancelled it

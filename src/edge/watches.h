@@ -32,6 +32,9 @@ class Watches final : private WatchFeed::Receiver {
   void Resume();
 
   WatchFeed& feed() { return feed_; }
+  bool idle() const {
+    return watches_.empty() && beginnings_.empty() && progress_.empty() && !looks_soon_ && !looks_later_;
+  }
 
  private:
   struct Sink {

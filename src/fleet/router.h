@@ -22,7 +22,8 @@ enum class Channel : std::uint8_t {
   kCensus = 3,
   kRemote = 4,
   kTransactions = 5,
-  kBackups = 6
+  kBackups = 6,
+  kDoors = 7
 };
 
 class ChannelListener {

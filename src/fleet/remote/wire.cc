@@ -83,7 +83,8 @@ void Pass(Wire& wire, coord::WatchEvent& event) {
   wire(event.event.type, event.event.kv, event.prev_kv);
 }
 static void Pass(Wire& wire, coord::RangeRequest& range) {
-  wire(range.key, range.end, range.limit, range.revision, range.order, range.target, range.keys_only, range.count_only, range.min_mod, range.max_mod, range.min_create, range.max_create);
+  wire(range.key, range.end, range.limit, range.revision, range.order, range.target, range.keys_only, range.count_only,
+       range.min_mod, range.max_mod, range.min_create, range.max_create);
 }
 static void Pass(Wire& wire, coord::RangeResponse& range) {
   wire(range.kvs, range.more, range.count);
@@ -139,7 +140,9 @@ static void Pass(Wire& wire, coord::AssignTokenResponse& token) {
   wire(token.index);
 }
 static void Pass(Wire& wire, coord::TicketInfo& ticket) {
-  wire(ticket.id, ticket.lock, ticket.owner, ticket.user, ticket.session, ticket.own_session, ticket.call, ticket.thread, ticket.mode, ticket.places, ticket.since_ns, ticket.wait_until_ns, ticket.token, ticket.age_ms, ticket.ttl_ms, ticket.ttl_left_ms, ticket.wait_left_ms);
+  wire(ticket.id, ticket.lock, ticket.owner, ticket.user, ticket.session, ticket.own_session, ticket.call,
+       ticket.thread, ticket.mode, ticket.places, ticket.since_ns, ticket.wait_until_ns, ticket.token, ticket.age_ms,
+       ticket.ttl_ms, ticket.ttl_left_ms, ticket.wait_left_ms);
 }
 static void Pass(Wire& wire, coord::TicketState& state) {
   wire(state.ended, state.ticket);
@@ -257,6 +260,9 @@ static void Pass(Wire& wire, coord::AwaitTicket& query) {
 static void Pass(Wire& wire, coord::StopAwaiting& query) {
   wire(query.ticket, query.listener);
 }
+static void Pass(Wire& wire, coord::NodeCall&) {
+  wire.Require(false);  // it is never passed on
+}
 
 void Pass(Wire& wire, coord::Query& query) {
   Pass<>(wire, query);
@@ -292,6 +298,7 @@ template <> struct AnswerTo<coord::TokenQuery> : Is<coord::TokenInfo> {};
 template <> struct AnswerTo<coord::LocksQuery> : Is<coord::LockList> {};
 template <> struct AnswerTo<coord::AwaitTicket> : Is<coord::TicketState> {};
 template <> struct AnswerTo<coord::StopAwaiting> : Is<std::monostate> {};
+template <> struct AnswerTo<coord::NodeCall> : Is<std::string> {};
 // clang-format on
 
 template <class... Each>

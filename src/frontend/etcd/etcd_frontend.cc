@@ -247,7 +247,8 @@ bool IsOfGateway(const net::HttpRequest& request) {
 
 std::unique_ptr<TokenProvider> MakeTokens(const Wiring& wiring) {
   if (wiring.options.auth.jwt == nullptr) return std::make_unique<SimpleTokens>(wiring);
-  return std::make_unique<JwtTokens>(wiring.options.auth.jwt, wiring.executor, wiring.options.auth.wall_seconds);
+  return std::make_unique<JwtTokens>(wiring.options.auth.jwt, wiring.executor, wiring.options.auth.wall_seconds,
+                                     wiring.options.space);
 }
 
 EtcdFrontend::EtcdFrontend(coord::Backend& backend, env::Executor& executor, env::Random& random, Options options)

@@ -28,6 +28,7 @@ struct AuthOptions {
   std::uint64_t token_ttl_ms = 300'000;  // of a simple token, after its last use
   bool certificate_names = false;        // who has a client certificate is the user of its common name
   bool hash_apart = true;                // false: passwords are hashed inside the calls, for tests
+  Passwords* hash_with = nullptr;        // on whose thread; null: on one of its own
 };
 
 struct Options {
@@ -43,6 +44,9 @@ struct Options {
   std::size_t watches_per_stream = 1 << 16;
   std::size_t keep_alives_per_stream = 1 << 16;  // not yet answered
   AuthOptions auth = {};
+  GroupId space{1};
+  std::string space_name = "default";
+  bool bound = false;                    // its clients reach no other space
   edge::Shortcuts* shortcuts = nullptr;  // of a backend whose group is in another thread
   // That are being read, by all frontends that have a copy of these options.
   std::shared_ptr<std::atomic<std::size_t>> long_ranges = std::make_shared<std::atomic<std::size_t>>(0);

@@ -11,6 +11,7 @@
 #include "base/quantities.h"
 #include "frontend/json/writer.h"
 #include "server/config/compaction_flags.h"
+#include "server/config/space_flags.h"
 #include "server/consul/settings.h"
 #include "server/zookeeper/ensemble/zoo_cfg.h"
 #include "server/zookeeper/settings.h"
@@ -229,8 +230,8 @@ Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
   RETURN_IF_ERROR(SetConsul(flags, config));
   const bool none_named = flags.listen_etcd.empty() && flags.listen_admin.empty() && flags.zoo_cfg.empty();
   const bool mixed = flags.listen_etcd.find("https://") != std::string::npos;
-  Result<std::vector<ClientAddress>> etcd =
-      ParseClientUrls("listen-etcd", none_named ? kDefaultEtcd : flags.listen_etcd, config->etcd_tls, mixed);
+  Result<std::vector<ClientAddress>> etcd = ParseClientUrls(
+      "listen-etcd", none_named ? kDefaultEtcd : WithoutSpaces(flags.listen_etcd), config->etcd_tls, mixed);
   if (!etcd.ok()) return etcd.status();
   config->listen_etcd = *std::move(etcd);
   const std::string_view admin = none_named ? kDefaultAdmin : flags.listen_admin;
@@ -239,6 +240,30 @@ Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
   if (!parsed.ok()) return FlagError("listen-admin", parsed.status().message());
   config->listen_admin = *parsed;
   return Status::Ok();
+}
+
+Status SetSpaceAddresses(const ServeFlags& flags, ServeConfig* config) {
+  using enum coord::SpacePort::Wire;
+  for (const auto& [flag, list, wire] :
+       {std::tuple("listen-etcd", flags.listen_etcd, kEtcd),
+        std::tuple("listen-zookeeper", flags.listen_zookeeper, kZooKeeper),
+        std::tuple("listen-consul", flags.listen_consul, kConsul), std::tuple("listen-dns", flags.listen_dns, kDns)}) {
+    const env::TlsOptions tls = wire == kEtcd || wire == kConsul ? config->etcd_tls : env::TlsOptions();
+    for (const std::string_view item : SplitList(list)) {
+      const auto [text, space] = AddressAndSpace(item);
+      if (space.empty()) continue;
+      if (space.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string_view::npos) {
+        return FlagError(flag, std::string(item) + ": a space's name has small letters, digits and dashes");
+      }
+      if (space == coord::kDefaultSpace && wire != kEtcd) return FlagError(flag, "leave =default out");
+      const bool mixed = wire == kConsul || list.find("https://") != std::string::npos;
+      const Result<std::vector<ClientAddress>> parsed = ParseClientUrls(flag, text, tls, mixed);
+      if (!parsed.ok()) return parsed.status();
+      if (parsed->empty()) return FlagError(flag, std::string(item) + " is not HOST:PORT=SPACE");
+      config->listen_spaces.push_back({std::string(space), wire, parsed->front()});
+    }
+  }
+  return SetSpaceDomains(flags, config);
 }
 
 // What the members' list says of this one. By itself only what other machines can reach too, if there is any.
@@ -634,8 +659,14 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
 
 Result<ServeConfig> Validate(const ServeFlags& flags) {
   ServeFlags whole = flags;
+  for (std::string* list : {&whole.listen_zookeeper, &whole.listen_consul, &whole.listen_dns}) {
+    *list = WithoutSpaces(*list);
+  }
   Result<zookeeper::Properties> properties = zookeeper::GatherProperties(&whole);
-  return properties.ok() ? ValidateWhole(whole, *std::move(properties)) : properties.status();
+  if (!properties.ok()) return properties.status();
+  Result<ServeConfig> config = ValidateWhole(whole, *std::move(properties));
+  if (config.ok()) RETURN_IF_ERROR(SetSpaceAddresses(flags, &*config));
+  return config;
 }
 
 }  // namespace quorate::server

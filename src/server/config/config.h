@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "consensus/core.h"
 #include "coord/cluster/types.h"
+#include "coord/space/types.h"
 #include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
 #include "host/auto_compaction.h"
@@ -40,6 +41,12 @@ struct ClientAddress {
   friend bool operator==(const ClientAddress&, const ClientAddress&) = default;
 };
 
+struct SpaceAddress {  // it leads to that space and no other
+  std::string space;
+  coord::SpacePort::Wire wire = coord::SpacePort::Wire::kEtcd;
+  ClientAddress address;
+};
+
 struct Member {
   ReplicaId id;
   std::string name;
@@ -57,6 +64,7 @@ struct ServeFlags {  // as typed; empty = not given
   std::string cluster_token = "quorate";
   std::string listen_etcd;
   std::string advertise_etcd;
+  std::string space_domain;
   std::string listen_admin;
   std::string listen_zookeeper;
   std::string zookeeper;
@@ -190,6 +198,8 @@ struct ServeConfig {
   std::uint64_t heartbeat_ns = kDefaultHeartbeatNs;
   std::uint64_t election_ns = kDefaultElectionNs;  // silence of a leader this long to twice this: somebody stands
   std::string databases;  // the file that names those that take part in transactions; empty: none
+  std::vector<SpaceAddress> listen_spaces;
+  std::vector<std::string> space_domains;  // in small letters
   LogSetup log;
   std::shared_ptr<const zookeeper::Settings> zookeeper;  // null: that port is closed
   std::shared_ptr<const consul::Settings> consul;

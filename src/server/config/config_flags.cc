@@ -68,9 +68,11 @@ const std::vector<FlagSpec>& MemberFlags() {
 const std::vector<FlagSpec>& ClientFlags() {
   static const std::vector<FlagSpec> flags{
       {"listen-etcd", &Flags::listen_etcd, Kind::kList, Group::kClients, "HOST:PORT,...", "127.0.0.1:2379", "",
-       "for etcd's clients; unix://PATH is a socket file", kCommon},
+       "for etcd's clients; unix://PATH is a socket file; ADDRESS=SPACE leads to that space", kCommon},
       {"advertise-etcd", &Flags::advertise_etcd, Kind::kList, Group::kClients, "HOST:PORT,...", "", "",
        "where clients reach this member; without it --listen-etcd", kCommon},
+      {"space-domain", &Flags::space_domain, Kind::kList, Group::kClients, "DOMAIN,...", "", "",
+       "a client that names SPACE.DOMAIN in TLS reaches that space"},
       {"databases", &Flags::databases, Kind::kText, Group::kClients, "FILE", "", "",
        "names databases that take part in transactions: this member ends what programs leave behind there"},
       {"auth-token", &Flags::auth_token, Kind::kList, Group::kClients, "TYPE,...", "simple", "",

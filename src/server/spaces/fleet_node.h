@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fleet/fleet.h"
+#include "fleet/remote/backends.h"
 #include "server/config/config.h"
 #include "server/spaces/overview.h"
 #include "server/spaces/service.h"
@@ -24,11 +25,13 @@ class FleetNode {
 
   Status Open();  // the copies that the log names; blocks
   fleet::Fleet& fleet() { return fleet_; }
+  fleet::Backends& backends() { return backends_; }
   Overview& overview() { return overview_; }
 
  private:
   const Parts parts_;
   fleet::Fleet fleet_;
+  fleet::Backends backends_{fleet_};
   Overview overview_{fleet_};
   Service service_{parts_.config, fleet_};
 };

@@ -192,7 +192,9 @@ std::shared_ptr<CallAuth> AuthGate::Identify(const net::ServerCall& call) const 
   if (token && token->starts_with(kBearer)) token->erase(0, kBearer.size());
   if (token) return std::make_shared<CallAuth>(tokens_, *std::move(token));
   std::string certificate;
-  if (wiring_.options.auth.certificate_names) certificate = call.certificate_name();
+  if (wiring_.options.auth.certificate_names) {
+    certificate = UserOfCertificate(call.certificate_name(), wiring_.options.space_name);
+  }
   if (certificate.empty()) return nullptr;
   return std::make_shared<CallAuth>(coord::ShownUser{std::move(certificate)});
 }

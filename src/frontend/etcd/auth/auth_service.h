@@ -19,7 +19,8 @@ class AuthService {
   AuthService(const Wiring& wiring, TokenProvider& tokens)
       : wiring_(wiring),
         tokens_(tokens),
-        passwords_(wiring.executor, wiring.random, wiring.options.auth.bcrypt_cost, wiring.options.auth.hash_apart) {}
+        passwords_(wiring.executor, wiring.random, wiring.options.auth.bcrypt_cost, wiring.options.auth.hash_apart,
+                   wiring.options.auth.hash_with) {}
 
   void AuthEnable(std::string_view message, const Reply& reply);
   void AuthDisable(std::string_view message, const Reply& reply);

@@ -13,6 +13,13 @@
 
 namespace quorate::frontend::etcd {
 
+// One authority signs for all spaces, so in each but default a common name is USER@SPACE. Empty: nobody there.
+inline std::string UserOfCertificate(const std::string& common_name, const std::string& space_name) {
+  if (space_name == "default") return common_name;
+  const std::size_t at = common_name.rfind('@');
+  return at != std::string::npos && common_name.substr(at + 1) == space_name ? common_name.substr(0, at) : "";
+}
+
 class CallAuth {
  public:
   // `known`: a certificate's user, the server itself, or nobody.

@@ -315,20 +315,27 @@ Result<JwtKeys> ReadJwtKeys(const std::string& options) {
 }
 
 JwtTokens::JwtTokens(std::shared_ptr<const JwtKeys> keys, env::Executor& executor,
-                     std::function<std::int64_t()> wall_seconds)
-    : keys_(std::move(keys)), executor_(executor), wall_seconds_(std::move(wall_seconds)) {}
+                     std::function<std::int64_t()> wall_seconds, GroupId space)
+    : keys_(std::move(keys)), executor_(executor), wall_seconds_(std::move(wall_seconds)), space_(space) {}
 
 coord::Credential JwtTokens::Show(std::string_view token) {
+  Shown shown = ShowAnywhere(token);
+  return shown.space == space_ ? std::move(shown.who) : coord::BadToken();
+}
+
+TokenProvider::Shown JwtTokens::ShowAnywhere(std::string_view token) {
   auto found = judged_.find(token);
   if (found == judged_.end()) {
     std::optional<Claims> claims = Judge(token);
-    if (!claims) return coord::BadToken();
+    if (!claims) return {coord::BadToken()};
     if (judged_.size() >= kJudgedMax) judged_.clear();
     found = judged_.emplace(token, *std::move(claims)).first;
   }
-  if (found->second.expires > static_cast<double>(wall_seconds_())) return found->second.identity;
+  if (found->second.expires > static_cast<double>(wall_seconds_())) {
+    return {found->second.identity, found->second.space};
+  }
   judged_.erase(found);
-  return coord::BadToken();
+  return {coord::BadToken()};
 }
 
 std::optional<JwtTokens::Claims> JwtTokens::Judge(std::string_view token) const {
@@ -355,9 +362,13 @@ std::optional<JwtTokens::Claims> JwtTokens::Judge(std::string_view token) const 
   if (revision->number_value() < 1 || revision->number_value() > kRevisionMax) return std::nullopt;
   if (begins != nullptr && begins->number_value() > static_cast<double>(wall_seconds_())) return std::nullopt;
   if (claims->fields().contains("exp") && expires == nullptr) return std::nullopt;
+  const google::protobuf::Value* named = Field(*claims, "space", Kind::kStringValue);
+  const GroupId space(named == nullptr ? 1 : std::strtoull(named->string_value().c_str(), nullptr, 10));
+  if (!space || (named == nullptr && claims->fields().contains("space"))) return std::nullopt;
   const double never = 1e300;
   return Claims{{user->string_value(), static_cast<std::uint64_t>(revision->number_value())},
-                expires == nullptr ? never : expires->number_value()};
+                expires == nullptr ? never : expires->number_value(),
+                space};
 }
 
 void JwtTokens::Assign(const coord::RequestContext&, const std::string& user, std::uint64_t auth_revision,
@@ -365,9 +376,10 @@ void JwtTokens::Assign(const coord::RequestContext&, const std::string& user, st
   Result<std::string> answer = Status(StatusCode::kUnknown, "auth: token signing attempted with verify-only key");
   if (keys_->can_sign()) {
     const std::int64_t expires = wall_seconds_() + static_cast<std::int64_t>(keys_->ttl_seconds());
+    const std::string space = space_ == GroupId(1) ? "" : R"(,"space":)" + JsonText(std::to_string(space_.value));
     std::string token = ToBase64Url(R"({"alg":")" + keys_->method() + R"(","typ":"JWT"})") + "." +
                         ToBase64Url(R"({"exp":)" + std::to_string(expires) + R"(,"revision":)" +
-                                    std::to_string(auth_revision) + R"(,"username":)" + JsonText(user) + "}");
+                                    std::to_string(auth_revision) + space + R"(,"username":)" + JsonText(user) + "}");
     token += "." + ToBase64Url(keys_->Sign(token));
     answer = std::move(token);
   }

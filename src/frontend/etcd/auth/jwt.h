@@ -1,6 +1,6 @@
 // JSON Web Tokens (RFC 7519) as etcd makes them: claims "username", "revision" and "exp", signed with a key that all
 // members have. Nothing is kept anywhere, so they cost no log entry, and end only by time or when users or roles
-// change.
+// change. All spaces have the one key, so but for default each names its id in the claim "space".
 //
 // JwtKeys is read once at the start; JwtTokens is made by the frontend. Thread rule: the reactor's thread.
 #pragma once
@@ -54,10 +54,12 @@ Result<JwtKeys> ReadJwtKeys(const std::string& options);
 class JwtTokens final : public TokenProvider {
  public:
   // `wall_seconds`: since 1970.
-  JwtTokens(std::shared_ptr<const JwtKeys> keys, env::Executor& executor, std::function<std::int64_t()> wall_seconds);
+  JwtTokens(std::shared_ptr<const JwtKeys> keys, env::Executor& executor, std::function<std::int64_t()> wall_seconds,
+            GroupId space = GroupId(1));
 
   // At the revision at which the token was made.
   coord::Credential Show(std::string_view token) override;
+  Shown ShowAnywhere(std::string_view token) override;
   void Assign(const coord::RequestContext& context, const std::string& user, std::uint64_t auth_revision,
               std::function<void(Result<std::string>)> done) override;
 
@@ -65,12 +67,14 @@ class JwtTokens final : public TokenProvider {
   struct Claims {
     coord::Identity identity;
     double expires = 0;
+    GroupId space;
   };
   std::optional<Claims> Judge(std::string_view token) const;  // nothing: it is no good
 
   const std::shared_ptr<const JwtKeys> keys_;
   env::Executor& executor_;
   const std::function<std::int64_t()> wall_seconds_;
+  const GroupId space_;
   std::map<std::string, Claims, std::less<>> judged_;  // whose signatures were good
 };
 

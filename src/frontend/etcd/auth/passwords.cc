@@ -4,7 +4,7 @@
 #include <openssl/crypto.h>
 
 #include <condition_variable>
-#include <deque>
+#include <map>
 #include <mutex>
 #include <string_view>
 #include <thread>
@@ -59,11 +59,11 @@ class Passwords::Worker {
     wake_.notify_one();
     thread_.join();
   }
-  bool Add(std::function<void()> job) {
+  bool Add(const Passwords* of, std::function<void()> job) {
     {
       const std::lock_guard lock(mutex_);
-      if (jobs_.size() >= kWaitingMax) return false;
-      jobs_.push_back(std::move(job));
+      if (jobs_.size() + jobs_.count(of) >= 2 * kWaitingMax) return false;
+      jobs_.emplace(of, std::move(job));
     }
     wake_.notify_one();
     return true;
@@ -72,26 +72,27 @@ class Passwords::Worker {
  private:
   void Loop() {
     std::unique_lock lock(mutex_);
-    for (;;) {
+    for (const Passwords* last = nullptr;;) {
       wake_.wait(lock, [this] { return stopping_ || !jobs_.empty(); });
       if (stopping_) return;
-      const std::function<void()> job = std::move(jobs_.front());
-      jobs_.pop_front();
+      const auto next = jobs_.upper_bound(last);
+      const auto job = jobs_.extract(next == jobs_.end() ? jobs_.begin() : next);
+      last = job.key();
       lock.unlock();
-      job();
+      job.mapped()();
       lock.lock();
     }
   }
 
   std::mutex mutex_;
   std::condition_variable wake_;
-  std::deque<std::function<void()>> jobs_;
+  std::multimap<const Passwords*, std::function<void()>> jobs_;
   bool stopping_ = false;
   std::thread thread_;
 };
 
-Passwords::Passwords(env::Executor& executor, env::Random& random, int cost, bool apart)
-    : executor_(executor), random_(random), cost_(cost), apart_(apart) {}
+Passwords::Passwords(env::Executor& executor, env::Random& random, int cost, bool apart, Passwords* with)
+    : executor_(executor), random_(random), cost_(cost), apart_(apart), with_(with == nullptr ? *this : *with) {}
 
 Passwords::~Passwords() = default;
 
@@ -103,8 +104,8 @@ void Passwords::Run(std::function<Answer()> work, std::function<void(Result<Answ
     });
   };
   if (!apart_) return job();
-  if (worker_ == nullptr) worker_ = std::make_unique<Worker>();
-  if (worker_->Add(std::move(job))) return;
+  if (with_.worker_ == nullptr) with_.worker_ = std::make_unique<Worker>();
+  if (with_.worker_->Add(this, std::move(job))) return;
   executor_.Post([done = std::move(done)] { done(TooManyRequests()); });
 }
 

@@ -31,8 +31,8 @@ class Passwords {
  public:
   static constexpr std::size_t kWaitingMax = 1'000;
 
-  // `apart`: false works inside the calls (for tests).
-  Passwords(env::Executor& executor, env::Random& random, int cost, bool apart);
+  // `apart`: false works inside the calls (for tests). `with`: whose thread it uses, in turns with the others that do.
+  Passwords(env::Executor& executor, env::Random& random, int cost, bool apart, Passwords* with = nullptr);
   ~Passwords();
   Passwords(const Passwords&) = delete;
   Passwords& operator=(const Passwords&) = delete;
@@ -50,6 +50,7 @@ class Passwords {
   env::Random& random_;
   const int cost_;
   const bool apart_;
+  Passwords& with_;
   std::unique_ptr<Worker> worker_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

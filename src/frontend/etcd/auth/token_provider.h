@@ -19,6 +19,12 @@ class TokenProvider {
   virtual ~TokenProvider() = default;
   // What `token` stands for at this moment.
   virtual coord::Credential Show(std::string_view token) = 0;
+  // The same of a token that may be another space's. It is a BadToken in every group but `space`, unless that is 0.
+  struct Shown {
+    coord::Credential who;
+    GroupId space = {};
+  };
+  virtual Shown ShowAnywhere(std::string_view token) { return {Show(token)}; }
   // A new one for `user`, whose password was right as of `auth_revision`. "revision of auth store is old": it has to be
   // asked for again.
   virtual void Assign(const coord::RequestContext& context, const std::string& user, std::uint64_t auth_revision,

@@ -33,7 +33,7 @@ void MaintenanceService::Status(std::string_view message, const Reply& reply) {
                                 // Old revisions are in use until they are compacted, and nothing waits to be given back
                                 // by defragmenting.
                                 answer.set_dbsizeinuse(static_cast<std::int64_t>(status.size_bytes));
-                                answer.set_dbsizequota(wiring_.options.quota_bytes);
+                                answer.set_dbsizequota(status.quota_bytes.value_or(wiring_.options.quota_bytes));
                                 answer.set_leader(view.leader.value);
                                 answer.set_raftterm(view.term);
                                 answer.set_raftindex(view.commit.value);

@@ -60,22 +60,6 @@ HttpStatus HttpStatusOf(StatusCode code) {
   return {500, "Internal Server Error"};
 }
 
-net::HttpResponse ErrorResponse(const Status& status) {
-  net::HttpResponse response;
-  response.status = HttpStatusOf(status.code()).code;
-  response.content_type = kJson;
-  std::string message;
-  json::AppendString(status.message(), &message);
-  response.body = "{\"error\":" + message + ",\"message\":" + message +
-                  ",\"code\":" + std::to_string(static_cast<int>(status.code()));
-  if (const std::optional<bool> run = MayHaveRun(status)) {
-    response.body += std::string(",\"may_have_happened\":") + (*run ? "true" : "false");
-  }
-  response.body += "}";
-  AddCrossOriginHeaders(&response);
-  return response;
-}
-
 // The last line of a stream that fails; nothing ends it, as in etcd.
 std::string ErrorLine(const Status& status) {
   const HttpStatus http = HttpStatusOf(status.code());
@@ -106,6 +90,24 @@ std::optional<std::string> TokenAmongProtocols(const net::HttpHeaders& headers) 
   return token == std::string::npos ? std::nullopt : std::optional(protocols->substr(token));
 }
 
+}  // namespace
+
+net::HttpResponse ErrorResponse(const Status& status) {
+  net::HttpResponse response;
+  response.status = HttpStatusOf(status.code()).code;
+  response.content_type = kJson;
+  std::string message;
+  json::AppendString(status.message(), &message);
+  response.body = "{\"error\":" + message + ",\"message\":" + message +
+                  ",\"code\":" + std::to_string(static_cast<int>(status.code()));
+  if (const std::optional<bool> run = MayHaveRun(status)) {
+    response.body += std::string(",\"may_have_happened\":") + (*run ? "true" : "false");
+  }
+  response.body += "}";
+  AddCrossOriginHeaders(&response);
+  return response;
+}
+
 // With or without the prefix that etcd's gateway wants, and of all lines together: no fence may go unseen.
 std::optional<std::string> OwnMetadata(const net::HttpHeaders& headers, std::string_view wanted) {
   constexpr std::string_view kOfMetadata = "grpc-metadata-";
@@ -116,8 +118,6 @@ std::optional<std::string> OwnMetadata(const net::HttpHeaders& headers, std::str
   }
   return all;
 }
-
-}  // namespace
 
 void AddCrossOriginHeaders(net::HttpResponse* response) {
   response->headers.emplace_back("Access-Control-Allow-Headers", "accept, content-type, authorization");
@@ -267,7 +267,8 @@ void GatewayCall::Reserve(std::size_t bytes) {
 }
 
 std::optional<std::string> GatewayCall::metadata(std::string_view lower_case_name) const {
-  if (std::find(kFenceMetadata.begin(), kFenceMetadata.end(), lower_case_name) != kFenceMetadata.end()) {
+  if (lower_case_name == kSpaceMetadata ||
+      std::find(kFenceMetadata.begin(), kFenceMetadata.end(), lower_case_name) != kFenceMetadata.end()) {
     return OwnMetadata(headers_, lower_case_name);
   }
   if (const std::string* given = net::FindHeader(headers_, "grpc-metadata-" + std::string(lower_case_name))) {

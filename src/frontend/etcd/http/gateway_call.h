@@ -52,6 +52,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   std::optional<std::string> metadata(std::string_view lower_case_name) const override;
   std::uint64_t deadline_ns() const override { return deadline_ns_; }
   std::string peer() const override { return exchange_.peer(); }
+  const net::Entrance* entrance() const override { return exchange_.entrance(); }
 
  private:
   Status SetDeadline();
@@ -82,6 +83,11 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
     bool half_closed = false;
   } state_;
 };
+
+inline constexpr std::string_view kSpaceMetadata = "quorate-space";
+// Quorate's own, with or without the gateway's prefix; several are a list.
+std::optional<std::string> OwnMetadata(const net::HttpHeaders& headers, std::string_view wanted);
+net::HttpResponse ErrorResponse(const Status& status);
 
 // What every answer on the client port has: etcd lets pages of any origin ask.
 void AddCrossOriginHeaders(net::HttpResponse* response);

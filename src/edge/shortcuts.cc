@@ -1,0 +1,61 @@
+#include "edge/shortcuts.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::edge {
+namespace {
+
+// The group tells the size of whole records only. Keys alone are taken for as much, up to this: more than a connection
+// may hold, so it gets one such answer at a time.
+constexpr std::uint64_t kKeysBytesMax = 32 << 20;
+
+// All that `query` reads.
+std::vector<coord::SizeQuery> RangesOf(const coord::Query& query) {
+  std::vector<coord::SizeQuery> ranges;
+  if (const auto* range = std::get_if<coord::RangeQuery>(&query)) {
+    ranges.emplace_back().of = *range;
+    return ranges;
+  }
+  const coord::TxnRequest& txn = std::get<coord::TxnQuery>(query).txn;
+  for (const coord::Compare& compare : txn.compares) {
+    if (compare.target != coord::Compare::Target::kValue) continue;
+    ranges.emplace_back().of = coord::RangeQuery{{.key = compare.key, .end = compare.end}, {}};
+  }
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const coord::RequestOp& op : *branch) {
+      ranges.emplace_back().of = coord::RangeQuery{std::get<coord::RangeRequest>(op), {}};
+    }
+  }
+  return ranges;
+}
+
+}  // namespace
+
+Scale::Scale(const coord::Query& query) : sizes_(RangesOf(query)), bytes_max_(kKeysBytesMax) {
+  for (coord::SizeQuery& size : sizes_) {
+    if (!std::exchange(std::get<coord::RangeQuery>(size.of).range.keys_only, false)) bytes_max_ = UINT64_MAX;
+  }
+}
+
+std::uint64_t Scale::Weigh(coord::Backend& group, const coord::RequestContext& context) {
+  std::uint64_t bytes = 0;
+  for (coord::SizeQuery& size : sizes_) {
+    group.Read(context, std::move(size), [&bytes](const Result<coord::Answer>& told) {
+      if (told.ok()) bytes += std::get<std::uint64_t>(told->body);  // who is refused is refused again when it reads
+    });
+  }
+  return std::min(bytes, bytes_max_);
+}
+
+Result<std::uint64_t> Weigh(coord::Backend& group, const coord::RequestContext& context,
+                            const coord::CommandBody& body) {
+  Result<std::uint64_t> bytes = std::uint64_t{0};
+  const std::shared_ptr<const coord::CommandBody> lent(std::shared_ptr<void>(), &body);
+  group.Read(context, coord::SizeQuery{lent}, [&bytes](const Result<coord::Answer>& told) {
+    bytes = told.ok() ? Result<std::uint64_t>(std::get<std::uint64_t>(told->body)) : told.status();
+  });
+  return bytes;
+}
+
+}  // namespace quorate::edge
