@@ -67,6 +67,7 @@ bench: build packages-peers packages-zookeeper
 	@bench/protocols.py
 	@bench/locks.py
 	@bench/zookeeper.py
+	@bench/consul.py
 	@bench/cores.py
 
 fuzz: packages-build packages-fuzz

@@ -50,6 +50,21 @@ class Server(cluster.Member):
     def delete(self, path, **how):
         return self.call("DELETE", path, **how)
 
+    def insist(self, method, path, body=None):
+        """Repeats a call, as clients do during an election, until it is not answered with an error of the server's."""
+        def attempt():
+            answer = self.call(method, path, body)
+            return answer if answer.code < 500 else answer.good
+        return wait_for(f"an answer to {method} {path}", attempt)
+
+    def session(self, **fields):
+        return self.insist("PUT", "session/create", fields).good["ID"]
+
+    def register(self, node, service, status="passing", **fields):
+        """Through the catalogue, with a check of the service's name that nobody runs."""
+        self.insist("PUT", "catalog/register", {"Node": node, "Address": "127.0.0.1", "Service": {"Service": service, **fields},
+                                                "Check": {"Name": service, "ServiceID": service, "Status": status}}).good
+
     def healthy(self):
         """It serves, and is in the catalogue, as its sessions need."""
         assert self.process.poll() is None, f"{self.name} has ended"
@@ -152,7 +167,7 @@ class Datacenter(cluster.Cluster):
 
 
 class Quorate(Datacenter):
-    server = QuorateServer
+    server, real = QuorateServer, False
 
     def __init__(self, *arguments, **how):
         super().__init__(*arguments, **how)
@@ -161,7 +176,7 @@ class Quorate(Datacenter):
 
 
 class Consul(Datacenter):
-    server = RealServer
+    server, real = RealServer, True
 
 
 datacenter = Consul if REAL else Quorate

@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""The same calls go to Quorate and to Consul 1.8.7. Each kind of difference is printed once, with a sequence that was made short.
+
+sequences.py and corners.py say what is sent, comparison.py what counts as equal, meant.py what differs on purpose.
+"""
+import argparse
+import contextlib
+import re
+import sys
+import time
+
+import corners
+from comparison import Pair
+from meant import meant
+from sequences import THEMES, guarded_sequence, sequence, shrink
+from servers import PATIENCE_SECONDS, REAL, Consul, datacenter, needs_consul, run
+
+AT_ONCE = {"check_update_interval": "0s"}  # or a check's output reaches Consul's catalogue minutes later
+shown = set()
+
+
+@contextlib.contextmanager
+def side_by_side(size=1, acl=None):
+    flags = [] if REAL or size == 1 else ["--election-timeout", "4s"]
+    with Consul(1, AT_ONCE, acl=acl) as reference, datacenter(size, AT_ONCE if REAL else {}, flags=flags, acl=acl) as tested:
+        yield Pair(reference, tested, options.patience, meant)
+
+
+def shortened(pair, steps, difference, until=float("inf")):
+    """Fewer steps, and the differences that they show."""
+    def fails(fewer):
+        nonlocal found
+        others = pair.differences(fewer) if time.monotonic() < until else []
+        if any(other.kind == difference.kind for other in others):
+            found = others
+        return found is others
+    found = [difference]
+    return shrink(steps[:difference.step + 1], fails), found
+
+
+def show(title, steps, differences):
+    print(f"---- {title}", *steps, sep="\n    ")
+    for difference in differences:
+        if difference.kind not in shown:
+            shown.add(difference.kind)
+            print(f"  ! {difference.kind}\n      {difference.words}".rstrip(), flush=True)
+
+
+def compare(pair, draw, share, fixed=()):
+    samples = [(difference, "a corner", [steps[difference.step]]) for steps in fixed for difference in pair.differences(steps, to_the_end=True)]
+    for seed in range(options.seed, options.seed + round(options.sequences * share)):
+        steps = draw(seed)
+        samples += [(difference, f"--seed {seed}", steps) for difference in pair.differences(steps)]
+    print(f"      {pair.tally.total()} answers of {len(pair.tally)} kinds", sorted(pair.tally.items()) if options.tally else "")
+    until = time.monotonic() + options.shrink
+    for difference, title, steps in sorted(samples, key=lambda sample: 0 if len(sample[2]) == 1 else sample[0].step):
+        if difference.kind not in shown:
+            show(title, *shortened(pair, steps, difference, until))
+    assert not samples, f"{len({difference.kind for difference, *_ in samples})} kinds of difference"
+
+
+@needs_consul
+def one_member():
+    with side_by_side() as pair:
+        compare(pair, lambda seed: sequence(seed, options.theme or list(THEMES)), 1, () if options.theme else corners.OPEN)
+
+
+@needs_consul
+def three_members():
+    with side_by_side(3) as pair:  # their catalogue has two nodes more
+        compare(pair, lambda seed: sequence(seed, ["keys", "locks", "checked", "queries"]), 0.3)
+
+
+@needs_consul
+def acls_that_deny():
+    with side_by_side(acl="deny") as pair:
+        compare(pair, guarded_sequence, 0.4, corners.GUARDED)
+
+
+@needs_consul
+def acls_that_allow():
+    with side_by_side(acl="allow") as pair:
+        compare(pair, guarded_sequence, 0.2)
+
+
+def in_body(pattern, replacement):
+    return lambda answer: answer._replace(body=re.sub(pattern, replacement, answer.body))
+
+
+def in_header(name, change):
+    return lambda answer: answer._replace(headers={key: change(value) if key == name else value for key, value in answer.headers.items()})
+
+
+PLANTED = [
+    ("in place of 404", lambda answer: answer._replace(code=200) if answer.code == 404 else answer),
+    ("Value is", in_body(b'"Value":null', b'"Value":""')),
+    ("What is", in_body(b"is stale", b"is old")),
+    ("CreateIndex is", in_body(rb'"CreateIndex":\d+,"ModifyIndex":(\d+)', rb'"CreateIndex":\1,"ModifyIndex":\1')),
+    ("knownleader", in_header("x-consul-knownleader", str.title)),
+    ("changes and the index stands", in_header("x-consul-index", lambda _: "1")),
+    ("slept through", in_header("x-consul-index", lambda index: index + "000")),
+    ("LockIndex is", in_body(b'"LockIndex":1', b'"LockIndex":0')),
+]
+
+
+@needs_consul
+def planted_differences_are_noticed_and_made_short():
+    with side_by_side() as pair:
+        for kind, pair.distort in PLANTED:
+            pair.patience = 0 if "slept" in kind else options.patience
+            drawn = (sequence(seed, ["locks"]) for seed in range(30))
+            sample = next(((steps, one) for steps in drawn for one in pair.differences(steps) if kind in one.kind), None)
+            assert sample, f"not noticed: {kind}"
+        steps, _ = shortened(pair, *sample)
+        assert len(steps) <= 3, steps
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tests", nargs="*")
+    parser.add_argument("--slow", action="store_true", help="all tests")
+    parser.add_argument("--seed", type=int, default=0, help="the first")
+    parser.add_argument("--sequences", type=int, default=21, help="of the first test; the others take a share of it")
+    parser.add_argument("--theme", action="append", choices=THEMES, help="only these, in the first test")
+    parser.add_argument("--shrink", type=float, default=60, help="seconds that a test may spend on making sequences short")
+    parser.add_argument("--patience", type=float, default=PATIENCE_SECONDS, help="seconds after which a blocked query counts as asleep")
+    parser.add_argument("--tally", action="store_true", help="print how often each outcome was compared")
+    options = parser.parse_args()
+    sys.argv[1:] = options.tests
+    more = [three_members, acls_that_allow, planted_differences_are_noticed_and_made_short]
+    run([one_member, acls_that_deny, *(more if options.slow or options.tests else [])])

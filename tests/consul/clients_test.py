@@ -1,0 +1,167 @@
+#!/usr/bin/python3
+"""Consul's clients as Debian and npm ship them, unchanged, and Consul's own command line."""
+import contextlib
+import json
+import os
+import pathlib
+import subprocess
+import sys
+
+import consul
+
+from api import Connection
+from servers import CONSUL, PATIENCE_SECONDS, cluster, datacenter, free_ports, needs_consul, run, same, wait_for
+from daemons import patroni, running  # servers.py has made its folder known
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parent / "compat/npm"))
+import npm_test  # noqa: E402
+
+
+def the_python_client():
+    with datacenter() as servers:
+        client = consul.Consul(*servers.members[0].address.split(":"))
+        index, nothing = client.kv.get("a/ç")
+        assert nothing is None and client.kv.put("a/ç", b"\0\xff", flags=3, cas=0)
+        index, entry = client.kv.get("a/ç", index=index)
+        same((entry["Value"], entry["Flags"]), (b"\0\xff", 3))
+        same(client.kv.get("a/ç", index=index, wait="10ms"), (index, entry))
+        client.agent.service.register("web", port=80, tags=["v1"], check=consul.Check.ttl("1h"))
+        same(client.health.service("web", passing=True)[1], [])
+        assert client.agent.check.ttl_pass("service:web")
+        same([one["Service"]["Port"] for one in client.health.service("web", passing=True, tag="v1")[1]], [80])
+        session = client.session.create("mine", checks=["service:web"], behavior="delete", ttl=3600)
+        assert client.kv.put("lock", "", acquire=session) and not client.kv.put("lock", "", acquire=client.session.create())
+        same(client.session.renew(session)["Name"], "mine")
+        assert client.agent.check.ttl_fail("service:web")
+        same((client.session.info(session)[1], client.kv.get("lock")[1]), (None, None))
+        client.event.fire("deploy", "now")
+        same([event["Payload"] for event in wait_for("the event", lambda: client.event.list("deploy")[1])], [b"now"])
+        same(client.agent.self()["Member"]["Name"], "n1")
+
+
+def the_client_of_npm():
+    if not npm_test.install():
+        return print("skip  the_client_of_npm: it cannot be installed")
+    with datacenter() as servers:
+        subprocess.run(["node", HERE / "client.js", *servers.members[0].address.split(":")], check=True, timeout=PATIENCE_SECONDS,
+                       env={**os.environ, "NODE_PATH": str(npm_test.INSTALLED / "node_modules")})
+
+
+def prometheus_follows_services():
+    def wait_for_targets(**expected):
+        def targets():
+            with Connection(web) as connection:
+                found = connection.call("GET", "/api/v1/targets").good["data"]["droppedTargets"]
+            return {labels["__meta_consul_node"]: labels["__meta_consul_health"] for labels in (one["discoveredLabels"] for one in found)}
+        wait_for(f"the targets {expected}", lambda: targets() == expected)
+
+    with datacenter() as servers:
+        member, web = servers.members[0], f"127.0.0.1:{free_ports(1)[0]}"
+        (servers.directory / "prometheus.yml").write_text(json.dumps({"scrape_configs": [{
+            "job_name": "found", "consul_sd_configs": [{"server": member.address, "tags": ["metrics"], "refresh_interval": "200ms"}],
+            "relabel_configs": [{"action": "drop"}]}]}))  # nothing is scraped
+        for node, tag in (("a", "metrics"), ("b", "metrics"), ("c", "other")):
+            member.register(node, "web", Tags=[tag])
+        with running([cluster.ROOT / "build/monitoring/usr/bin/prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
+                      f"--web.listen-address={web}"], servers.directory / "prometheus.log", cwd=servers.directory):
+            wait_for_targets(a="passing", b="passing")
+            member.put("catalog/deregister", {"Node": "a"}).good
+            member.register("b", "web", "critical", Tags=["metrics"])
+            member.register("d", "db", Tags=["metrics"])
+            wait_for_targets(b="critical", d="passing")
+
+
+def enter(member, line, *expected, status=0, **how):
+    done = member.cli(*line.split(), cwd=member.cluster.directory, **how)
+    said = done.stdout + done.stderr
+    assert done.returncode == status and all(one in said for one in expected), f"consul {line}: {done.returncode} {said}"
+    return done.stdout
+
+
+@needs_consul
+def the_command_line():
+    with datacenter(acl="deny") as servers:
+        member = servers.members[0]
+        enter(member, "kv put -flags 7 app/a first")
+        enter(member, "kv put -cas -modify-index 1 app/a late", "CAS failed", status=1)
+        exported = enter(member, "kv export app/", '"flags": 7')
+        enter(member, "kv delete -recurse app/")
+        enter(member, "kv import -", input=exported)
+        enter(member, "services register -name web -port 80 -tag v1")
+        enter(member, "catalog services -tags", "web", "v1")
+        enter(member, "catalog nodes -service web -detailed", "n1", "dc1")
+        enter(member, "maint -enable -service web -reason painting")
+        enter(member, "watch -type checks -state critical", "painting")
+        enter(member, "members", "n1", "alive", "server")
+        enter(member, "info", "leader = true")
+        enter(member, "operator raft list-peers", "n1", "leader")
+        enter(member, "event -name deploy", "Event ID")
+        enter(member, "acl policy create -name app -rules -", input='key_prefix "app/" {\n  policy = "read"\n}\n')
+        token = json.loads(enter(member, "acl token create -policy-name app -format json"))
+        enter(member, f"kv get -token {token['SecretID']} app/a", "first")
+        enter(member, f"kv put -token {token['SecretID']} app/a no", "403", "Permission denied", status=1)
+        enter(member, f"acl token delete -id {token['AccessorID'][:13]}")
+        enter(member, f"kv get -token {token['SecretID']} app/a", "ACL not found", status=1)
+
+
+@needs_consul
+def its_snapshots():
+    with datacenter() as servers:
+        member = servers.members[0]
+        member.put("kv/a", "saved")
+        enter(member, "snapshot save backup", "Saved and verified")
+        member.put("kv/a", "later")
+        index = member.get("kv/a").index
+        enter(member, "snapshot restore backup")
+        restored = member.get("kv/a?raw")
+        assert restored.body == b"saved" and (servers.real or restored.index > index), restored
+
+
+@needs_consul
+def its_locks_semaphores_and_watches():
+    def begin(name, *words):
+        return stack.enter_context(running([CONSUL, *words], folder / f"{name}.log", env=member.environment, cwd=folder))
+
+    with datacenter() as servers, contextlib.ExitStack() as stack:
+        member, folder = servers.members[0], servers.directory
+        begin("watch", "watch", "-type=keyprefix", "-prefix=job", "cat")
+        for places in (1, 2):
+            job = f"touch began{places}-$$; until [ -e end{places} ]; do sleep 0.1; done"
+            holders = [begin("lock", "lock", f"-n={places}", f"job{places}", job) for _ in range(places + 1)]
+            wait_for("the holders", lambda: len(list(folder.glob(f"began{places}-*"))) >= places)
+            enter(member, f"lock -n={places} -timeout=100ms job{places} true", "timeout", status=1)
+            wait_for("the watch to see it", lambda: f"job{places}/.lock" in (folder / "watch.log").read_text())
+            same(len(list(folder.glob(f"began{places}-*"))), places)
+            (folder / f"end{places}").touch()
+            for holder in holders:
+                holder.wait(PATIENCE_SECONDS)  # not its status: they race to remove the lock's key
+            same(len(list(folder.glob(f"began{places}-*"))), places + 1)
+
+
+def patroni_keeps_its_primary_and_then_fails_over():
+    def managed(name, member):
+        return patroni(servers, name, consul={"host": member.address, "checks": [], "register_service": True})
+
+    def announced():
+        return [one["ServiceID"] for one in followers[0].get("catalog/service/shop?tag=primary").good]
+
+    with datacenter(3) as servers, contextlib.ExitStack() as first_runs:
+        leader, *followers = servers.leader_first()
+        first = first_runs.enter_context(managed("first", followers[0]))
+        elected = wait_for("a primary", lambda: leader.get("kv/service/shop/leader").good)
+        with managed("second", followers[1]) as second:
+            wait_for("the service", lambda: announced() == ["shop/first"])
+            leader.kill()
+            servers.leader()
+            first("CREATE TABLE t AS SELECT 7")
+            wait_for("the copy", lambda: second("TABLE t") == "7")
+            same(followers[0].insist("GET", "kv/service/shop/leader").good, elected)
+            first_runs.close()
+            wait_for("the second to take writes", lambda: second("INSERT INTO t VALUES (8)") == "")
+            wait_for("the service to follow", lambda: announced() == ["shop/second"])
+
+
+if __name__ == "__main__":
+    run([the_python_client, the_client_of_npm, the_command_line, its_snapshots, its_locks_semaphores_and_watches],
+        slow=[prometheus_follows_services, patroni_keeps_its_primary_and_then_fails_over])

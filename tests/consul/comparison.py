@@ -1,0 +1,223 @@
+"""Plays a sequence to Consul and to the server under test, and says where their answers differ.
+
+Codes, texts, bodies and headers must be equal, but for this:
+- An id counts as the step that made it. So does an index in a body: after each write a mark is written, whose index parts the steps.
+- X-Consul-Index must move between two reads of a path as Consul's does, or better: it may stand while the answer does, and rise where Consul's
+  falls or misses a change.
+- A blocked query must return when its answer has changed, and must not while its index stands.
+- What Consul orders by chance is sorted. Hashes, times, and what a server says of its own build count by their type.
+"""
+import bisect
+import collections
+import itertools
+import json
+import re
+import typing
+
+from sequences import Step
+from servers import wait_for
+
+NOBODY = "0badc0de-0000-4000-8000-000000000000"
+UUID = re.compile(r"(?!0{8})[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+HEADERS = ["content-type", "allow", "location", "x-consul-knownleader", "x-consul-effective-consistency", "x-consul-reason"]
+PRESENT_HEADERS = ["x-consul-index", "x-consul-lastcontact", "x-consul-contenthash"]
+BY_TYPE = {"Hash", "ContentHash", "CreateTime", "ExpirationTime", "LTime", "Index", "LastContact"}
+UNORDERED = re.compile(r"session/(list|node)|catalog/services|query|acl/|agent/health")
+ROUTE = re.compile(r"kv|txn|query|agent/(service|check)/(\w*register|maintenance|update)|[^/?]*(/[^/?]*)?")
+ABSENT = "(absent)"
+
+
+class Difference(typing.NamedTuple):
+    step: int
+    kind: str
+    words: str
+
+
+def modify_index(answer):
+    found = re.search(r'"ModifyIndex": ?(\d+)', answer.text)
+    return int(found[1]) if found else 0
+
+
+class Side:
+    """One server's part in one sequence. Calls go to its first member, blocked queries to its last."""
+
+    def __init__(self, servers, run):
+        self.servers, self.connection = servers, servers.members[0].connect()
+        self.values, self.names, self.marks, self.blocked = {"run": run}, {}, [], {}
+        self.mark()
+
+    def mark(self):
+        value = f"{self.values['run']}{len(self.marks):04}"  # each another, and good base64
+        self.marks.append(modify_index(self.connection.call("PUT", "txn", [{"KV": {"Verb": "set", "Key": "mark", "Value": value}}])))
+
+    def filled(self, text):
+        text = re.sub(r"<([\w.]+)>", lambda name: self.values.get(name[1], NOBODY), text)
+        return re.sub(r'"?<index (.*?)>"?', lambda path: str(modify_index(self.connection.call("GET", path[1]))), text)
+
+    def ask(self, step):
+        body = step.body if isinstance(step.body, str | None) else json.dumps(step.body)
+        answer = self.connection.call(step.method.replace("WATCH", "GET"), self.filled(step.path), body and self.filled(body),
+                                      step.token and self.filled(step.token))
+        if step.makes and answer.code == 200:
+            for field, name in (("ID", step.makes), ("AccessorID", step.makes), ("SecretID", f"{step.makes}.secret")):
+                if made := answer.json.get(field):
+                    self.values[name], self.names[made] = made, f"<{name} of write {len(self.marks)}>"
+        if step.method not in ("GET", "WATCH"):
+            self.mark()
+        if step.method == "WATCH":
+            self.blocked.setdefault(step.path, None)
+        return answer
+
+    def plain(self, value, unordered, field=""):
+        if field in BY_TYPE:
+            return type(value).__name__
+        if field in ("CreateIndex", "ModifyIndex") and value:
+            return f"of write {bisect.bisect_left(self.marks, value)}"
+        if isinstance(value, dict):
+            own = ("Port", "Meta") if value.get("Service") == "consul" else ()
+            return {name: self.plain(part, unordered, name) for name, part in value.items() if name not in own}
+        if isinstance(value, list):
+            parts = [self.plain(part, unordered) for part in value]
+            return sorted(parts, key=identity) if unordered else parts
+        if isinstance(value, str):
+            return re.sub(r"index \d+ != \d+", "index N != M", UUID.sub(lambda found: self.names.get(found[0], "<id>"), value))
+        return value
+
+    def seen(self, step, answer):
+        """What is compared of an answer."""
+        try:
+            body = answer.json
+        except ValueError:
+            body = answer.text
+        return {"code": answer.code, "body": self.plain(body, UNORDERED.match(step.path)),
+                **{name: answer.headers.get(name, ABSENT) for name in HEADERS}, **{name: name in answer.headers for name in PRESENT_HEADERS}}
+
+    def keep_blocked(self, path, now, changed, patience):
+        """`now` is the answer to a plain read. Gives what the query that was blocked did wrong."""
+        fault = None
+        if self.blocked[path]:
+            connection, sent, asked = self.blocked[path]
+            if asked != self.filled(path):
+                pass  # it names a session that another has replaced
+            elif connection.answered(patience if changed and now.index > sent else 0):
+                woken = connection.receive()
+                fault = "returned without news" if woken.index <= sent else \
+                    "returned another answer" if woken.index == now.index and len(woken.body) != len(now.body) else None
+            elif changed and now.index > sent:
+                fault = "slept through a change"
+            else:
+                return None
+            connection.close()
+        asked = self.filled(path)
+        connection = self.servers.members[-1].connect().send("GET", f"{asked}{'&' if '?' in asked else '?'}index={now.index}&wait=10m")
+        self.blocked[path] = connection, now.index, asked
+        return fault
+
+    def clear(self):
+        def listed(path):
+            answer = call("GET", path)
+            return answer.json or [] if answer.code == 200 else []
+
+        call = self.connection.call
+        for connection, *_ in filter(None, self.blocked.values()):
+            connection.close()
+        call("DELETE", "kv/?recurse")
+        for query in listed("query"):
+            call("DELETE", f"query/{query['ID']}")
+        for session in listed("session/list"):
+            call("PUT", f"session/destroy/{session['ID']}")
+        for kind in ("check", "service"):
+            for name in listed(f"agent/{kind}s"):
+                call("PUT", f"agent/{kind}/deregister/{name}")
+        for node in {node["Node"] for node in listed("catalog/nodes")} - {member.name for member in self.servers.members}:
+            call("PUT", "catalog/deregister", {"Node": node})
+        for made, name in self.names.items():
+            if (kind := {"t": "token", "p": "policy", "r": "role"}.get(name[1])) and "secret" not in name:
+                call("DELETE", f"acl/{kind}/{made}")
+        self.connection.close()
+
+
+def identity(value):
+    if not isinstance(value, dict):
+        return str(value)
+    return " ".join(identity(value[name]) for name in ("AccessorID", "ID", "Node", "Service", "CheckID") if name in value)
+
+
+def unequal(expected, got, where=()):
+    """The places at which two values differ, each with both."""
+    if isinstance(expected, dict) and isinstance(got, dict):
+        for name in expected | got:
+            yield from unequal(expected.get(name, ABSENT), got.get(name, ABSENT), (*where, name))
+    elif isinstance(expected, list) and isinstance(got, list) and len(expected) == len(got):
+        for parts in zip(expected, got):
+            yield from unequal(*parts, where)
+    elif expected != got or type(expected) is not type(got):
+        yield where, expected, got
+
+
+def gist(value):
+    """What tells one kind of difference from another."""
+    if isinstance(value, str):
+        return re.sub(r"""".*?"|'.*?'|<.*?>|\d+""", "_", value)[:60]
+    return type(value).__name__ if value else json.dumps(value)
+
+
+def movement(before, now):
+    return "rises" if now > before else "falls" if now < before else "stands"
+
+
+class Pair:
+    """`meant(step, where, expected, got)` says whether a difference is one that the manual names."""
+
+    def __init__(self, reference, tested, patience, meant):
+        self.servers, self.patience, self.meant = (reference, tested), patience, meant
+        self.runs, self.tally = itertools.count(), collections.Counter()
+        self.distort = lambda answer: answer
+        for servers in self.servers:
+            if servers.real:
+                wait_for("Consul to have described its node", lambda: servers.members[0].get("catalog/node/n1").good["Node"]["TaggedAddresses"])
+
+    def differences(self, steps, to_the_end=False):
+        """Up to the write that had another outcome: from there on the states differ."""
+        run, found = f"run{next(self.runs):05}", []
+        self.sides, self.last = [Side(servers, run) for servers in self.servers], {}
+        for number, step in enumerate(steps):
+            kinds, writes = list(self.compare(step)), step.method not in ("GET", "WATCH")
+            parted = writes and self.parted
+            for path in self.sides[1].blocked if writes and not parted else ():
+                kinds += [(kind, f"at {path}: {words}") for kind, words in self.compare(Step("WATCH", path))]
+            found += [Difference(number, *kind) for kind in kinds]
+            if parted and not to_the_end:
+                break
+        for side in self.sides:
+            side.clear()
+        return found
+
+    def compare(self, step):
+        answers = self.sides[0].ask(step), self.distort(self.sides[1].ask(step))
+        expected, got = (side.seen(step, answer) for side, answer in zip(self.sides, answers))
+        route = f"{step.method.replace('WATCH', 'GET')} {ROUTE.match(step.path)[0]}"
+        self.tally[f"{route} {expected['code']}"] += 1
+        self.parted = len({seen["code"] == 200 and seen["body"] is not False for seen in (expected, got)}) > 1
+        if expected["code"] != got["code"]:
+            if not self.meant(step, ("code",), expected, got):
+                yield (f"{route}: {got['code']} {gist(got['body'])} in place of {expected['code']} {gist(expected['body'])}",
+                       f"Consul {answers[0].text[:300]!r}, Quorate {answers[1].text[:300]!r}")
+            return
+        for where, theirs, ours in unequal(expected, got):
+            if not self.meant(step, where, theirs, ours):
+                yield (f"{route if len(where) == 1 else route.split('/')[0]}: {where[-1]} is {gist(ours)} in place of {gist(theirs)}",
+                       f"{'.'.join(where)}: Consul {json.dumps(theirs)[:300]}, Quorate {json.dumps(ours)[:300]}")
+        if step.method == "WATCH" and expected["x-consul-index"] and got["x-consul-index"]:
+            yield from ((f"{route}: {fault}", "") for fault in self.compare_indexes(step, answers, got["body"]))
+
+    def compare_indexes(self, step, answers, body):
+        path = self.sides[1].filled(step.path)
+        former_answers, former_body = self.last.get(path, (answers, body))
+        self.last[path], changed = (answers, body), body != former_body
+        theirs, ours = (movement(former.index, answer.index) for former, answer in zip(former_answers, answers))
+        allowed = {"rises"} if changed else {"stands"} if theirs == "stands" else {"stands", "rises"}
+        if ours not in allowed and not (self.servers[1].real and ours == theirs) and not self.meant(step, ("index", changed), theirs, ours):
+            yield f"the answer {'changes' if changed else 'stays'} and the index {ours}; Consul's {theirs}"
+        if fault := self.sides[1].keep_blocked(step.path, answers[1], changed, self.patience):
+            yield f"a blocked query {fault}"

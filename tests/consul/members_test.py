@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+"""Indexes, sessions and consistency while members die, come back and are restored. Of times only lower bounds are asserted, which no load breaks."""
+import contextlib
+import subprocess
+import time
+
+from servers import PATIENCE_SECONDS, cluster, datacenter, ours, run, same, wait_for
+
+SHORT_TTLS = {"session_ttl_min": "1s"}
+CLOCKS_AGREE = 0.95
+# None of them shows a member's own health.
+PATHS = ["kv/app/kept", "kv/app/gone", "kv/never", "kv/app/?recurse", "kv/?keys", "session/list", "health/service/web", "health/service/gone",
+         "catalog/service/web", "catalog/service/never", "health/checks/web"]
+
+
+def fill(member):
+    member.insist("PUT", f"kv/app/kept?acquire={member.session()}", "x")
+    member.insist("PUT", "kv/app/gone")
+    member.insist("DELETE", "kv/app/gone")
+    for node, service in (("a", "web"), ("b", "web"), ("b", "gone")):
+        member.register(node, service)
+    member.insist("PUT", "catalog/deregister", {"Node": "b"})
+
+
+def view(member, mode="consistent"):
+    answers = {path: member.insist("GET", f"{path}{'&' if '?' in path else '?'}{mode}") for path in PATHS}
+    return {path: (answer.index, answer.body) for path, answer in answers.items()}
+
+
+@ours
+def indexes_are_equal_on_all_members_and_after_a_restart():
+    with datacenter(3) as servers:
+        fill(servers.members[0])
+        before = view(servers.members[0])
+        for member in servers.members:
+            same([view(member), view(member, "stale")], 2 * [before])
+        for member in servers.members:
+            member.kill()
+        for member in servers.members:
+            member.start()
+        for member in servers.members:
+            same(view(member), before)
+
+
+@ours
+def no_index_falls_over_a_restore():
+    def quorate(*words):
+        subprocess.run([cluster.QUORATE, "snapshot", *words], check=True, capture_output=True, timeout=PATIENCE_SECONDS)
+
+    with datacenter() as old, datacenter(start=False) as new:
+        member, restored, file = old.members[0], new.members[0], old.directory / "backup"
+        fill(member)
+        saved = view(member)
+        quorate("save", file, "--endpoints", member.etcd)
+        member.put("kv/app/kept", "lost")
+        member.put("kv/never", "lost")
+        member.register("c", "web")
+        last = view(member)
+        quorate("restore", file, "--data-dir", restored.data_dir, "--name", restored.name)
+        restored.start()
+        new.wait_healthy()
+        for path, (index, body) in view(restored).items():
+            same(body, saved[path][1])
+            assert index >= last[path][0] + (body != last[path][1]), f"{path}: {index} after {last[path][0]}"
+
+
+@ours
+def a_blocked_query_returns_for_its_own_change_alone():
+    with datacenter(3) as servers, contextlib.ExitStack() as stack:
+        writer, reader, _ = servers.leader_first()
+        fill(writer)
+        before, paths = view(reader), ["kv/never", "kv/app/?recurse", "health/service/web", "catalog/service/never"]
+        blocked = [stack.enter_context(reader.connect()).send("GET", f"{path}{'&' if '?' in path else '?'}stale&index={before[path][0]}")
+                   for path in paths]
+        for n in range(100):
+            writer.register("a", f"other{n}")
+            writer.insist("PUT", f"kv/other/{n}")
+        writer.insist("PUT", "catalog/deregister", {"Node": "a", "ServiceID": "other0"})
+        writer.insist("DELETE", "kv/other/?recurse")
+        writer.kill()
+        reader.insist("PUT", "kv/never")
+        reader.insist("DELETE", "kv/app/kept")
+        reader.register("a", "web", "critical")
+        reader.register("c", "never")
+        now = view(reader)
+        for path, connection in zip(paths, blocked):
+            answer = connection.receive()
+            same((path, answer.index, answer.body), (path, *now[path]))
+
+
+@ours
+def sessions_and_lock_delays_outlive_the_leader():
+    with datacenter(3) as servers:
+        leader, other, _ = servers.leader_first()
+        ended, heir, delay = leader.session(LockDelay="6s"), leader.session(TTL="1h"), 6
+        assert leader.insist("PUT", f"kv/lock?acquire={ended}").good
+        begun = time.monotonic()
+        leader.insist("PUT", f"session/destroy/{ended}")
+        leader.kill()
+        wait_for("the lock", lambda: other.put(f"kv/lock?acquire={heir}").good)
+        assert time.monotonic() - begun > delay * CLOCKS_AGREE
+        same(other.insist("PUT", f"session/renew/{heir}").good[0]["Node"], leader.name)
+        same([(entry["Session"], entry["LockIndex"]) for entry in other.insist("GET", "kv/lock").good], [(heir, 2)])
+
+
+@ours
+def a_dead_member_turns_critical_and_its_sessions_stay():
+    with datacenter(3) as servers:
+        other, dead, _ = servers.leader_first()
+        session = dead.session()
+        dead.kill()
+        wait_for("its check", lambda: other.get(f"health/node/{dead.name}").good[0]["Status"] == "critical")
+        assert other.insist("PUT", f"kv/lock?acquire={session}").good
+        dead.start()
+        servers.wait_healthy()
+
+
+def a_session_ends_at_twice_its_ttl_and_a_check_at_its_own():
+    with datacenter(1, SHORT_TTLS) as servers:
+        member, begun = servers.members[0], time.monotonic()
+        session = member.session(TTL="1s", Behavior="delete")
+        member.put(f"kv/lock?acquire={session}")
+        member.put("agent/check/register", {"Name": "pulse", "TTL": "1s", "Status": "passing"}).good
+        same(wait_for("the check to expire", lambda: member.get("health/state/critical").good)[0]["Output"], "TTL expired")
+        renewed = time.monotonic()
+        assert renewed - begun > CLOCKS_AGREE
+        if member.put(f"session/renew/{session}").code == 200:  # a busy machine may come too late
+            begun = renewed
+        wait_for("the key to go", lambda: member.get("kv/lock").code == 404)
+        assert time.monotonic() - begun > 2 * CLOCKS_AGREE
+        same(member.put(f"session/renew/{session}").text, f"Session id '{session}' not found")
+
+
+def without_a_quorum_only_stale_reads_are_served():
+    with datacenter(3) as servers, contextlib.ExitStack() as stack:
+        *others, alone = servers.leader_first()
+        for query, mode in (("", "leader"), ("&consistent", "consistent"), ("&stale", "stale")):
+            same(alone.insist("GET", f"catalog/nodes?dc=dc1{query}").headers["x-consul-effective-consistency"], mode)
+        for n in range(20):
+            others[0].insist("PUT", "kv/a", str(n))
+            same(alone.insist("GET", "kv/a?raw").good, n)
+        wait_for("its own copy", lambda: alone.get("kv/a?raw&stale").good == n)
+        for member in others:
+            member.kill()
+        wait_for("it to miss the leader", lambda: alone.get("kv/a?stale").headers["x-consul-knownleader"] == "false")
+        wait_for("the contact to age", lambda: int(alone.get("kv/a?stale").headers["x-consul-lastcontact"]) > 100)
+        same((alone.get("kv/a?raw&stale").good, alone.get("status/leader").good), (n, ""))
+        calls = [("GET", "kv/a"), ("GET", "kv/a?consistent"), ("GET", "catalog/nodes?max_stale=1ms"), ("PUT", "kv/a")]
+        for call, connection in [(call, stack.enter_context(alone.connect()).send(*call)) for call in calls]:
+            answer = connection.receive()
+            same((call, answer.code, answer.text), (call, 500, "No cluster leader"))
+
+
+if __name__ == "__main__":
+    run([indexes_are_equal_on_all_members_and_after_a_restart, no_index_falls_over_a_restore, sessions_and_lock_delays_outlive_the_leader,
+         a_session_ends_at_twice_its_ttl_and_a_check_at_its_own],
+        slow=[a_blocked_query_returns_for_its_own_change_alone, a_dead_member_turns_critical_and_its_sessions_stay,
+              without_a_quorum_only_stale_reads_are_served])

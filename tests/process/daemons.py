@@ -1,0 +1,55 @@
+"""Other people's programs that run beside a cluster, in its directory. Patroni comes with `tools/install-packages zookeeper-users`."""
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+from cluster import PATIENCE_SECONDS, ROOT, free_ports, wait_for
+
+
+@contextlib.contextmanager
+def running(command, log, **how):
+    """The end of its log is shown when the block fails."""
+    with open(log, "ab") as output, subprocess.Popen(command, stdout=output, stderr=output, **how) as process:
+        try:
+            yield process
+        except BaseException:
+            print(f"---- the end of {log.name}", *log.read_text(errors="replace").splitlines()[-15:], sep="\n", file=sys.stderr)
+            raise
+        finally:
+            process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(PATIENCE_SECONDS)
+            process.kill()
+
+
+@contextlib.contextmanager
+def patroni(servers, name, **store):
+    """Gives a function from a query to the answer of the PostgreSQL that it manages; it raises ValueError when that refuses."""
+    home, (rest, port) = servers.directory / name, free_ports(2)
+    programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))
+    shutil.copytree(ROOT / "build/zookeeper/usr/lib/python3/dist-packages", home)  # where another user can read it
+    if user := "postgres" if os.getuid() == 0 else None:  # it refuses to run as root
+        servers.directory.chmod(0o755)
+        shutil.chown(home, user)
+    (home / "patroni.yml").write_text(json.dumps({
+        "scope": "shop", "name": name, **store, "watchdog": {"mode": "off"},
+        "restapi": {"listen": f"127.0.0.1:{rest}", "connect_address": f"127.0.0.1:{rest}"},
+        "bootstrap": {"dcs": {"ttl": 60, "loop_wait": 1, "retry_timeout": 25}, "initdb": ["no-sync", {"auth": "trust"}]},
+        "postgresql": {"listen": f"127.0.0.1:{port}", "connect_address": f"127.0.0.1:{port}", "data_dir": f"{home}/data", "bin_dir": str(programs),
+                       "pgpass": f"{home}/pgpass", "parameters": {"unix_socket_directories": str(home), "fsync": "off"},
+                       "basebackup": ["no-sync", {"checkpoint": "fast"}],
+                       "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "copier"}}}}))
+
+    def ask(query):
+        done = subprocess.run([programs / "psql", "-XAtq", "-h", "127.0.0.1", "-p", str(port), "-U", "postgres", "-c", query],
+                              capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+        if done.returncode:
+            raise ValueError(done.stderr)
+        return done.stdout.strip()
+    with running(["/usr/bin/python3", "-m", "patroni", "patroni.yml"], home / f"{name}.log", cwd=home, user=user, env={"PATH": os.defpath}):
+        wait_for("PostgreSQL", lambda: ask("SELECT 1"))
+        yield ask
