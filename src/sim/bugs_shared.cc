@@ -260,6 +260,51 @@ std::vector<SeededBug> ZooKeeperSessionBugs() {
   };
 }
 
+std::vector<SeededBug> ConsulBugs() {
+  return {
+      {"consul_session_ends_at_its_ttl",
+       "a session ends after its TTL, not after twice that",
+       "Patroni asks for half of the TTL that it counts on",
+       {"model", "consul-lock"}},
+      {"consul_expiry_overtakes_renewal",
+       "a session ends although a renewal was executed after the leader found it due",
+       "a renewal that was answered is a promise",
+       {"model"}},
+      {"consul_anybody_releases",
+       "a session releases a lock that another holds",
+       "Consul's manual of /v1/kv: release needs the holder's session",
+       {"model"}},
+      {"consul_deleted_key_has_no_delay",
+       "a key that goes with its session can be taken again at once",
+       "Chubby paper 2.4: the lock-delay",
+       {"model", "consul-lock"}},
+      {"consul_lock_delay_lost_in_snapshot",
+       "a member that starts again or loads a snapshot forgets the lock delays",
+       "Consul keeps them in memory alone",
+       {"state-hash", "revision", "model"}},
+      {"consul_prefix_forgets_deletions",
+       "a prefix has the index of the newest key that is left",
+       "Consul's manual of blocking queries: indexes that go backwards",
+       {"consul-index", "consul-blocking"}},
+      {"consul_index_goes_with_service",
+       "a service's index falls when its last instance goes",
+       "Consul's manual of blocking queries: indexes that go backwards",
+       {"consul-index", "consul-blocking"}},
+      {"consul_node_moves_no_service",
+       "a change of a node or its checks leaves the indexes of its services",
+       "the price of an index for each service, Consul issue 3890",
+       {"consul-index", "consul-blocking"}},
+      {"consul_consistent_read_is_local",
+       "a member answers from its own state without asking a quorum",
+       "Jepsen: etcd and Consul, 2014",
+       {"consul-index", "consul-session"}},
+      {"consul_blocked_query_not_woken",
+       "a change that comes in a snapshot wakes no blocked query",
+       "Consul wakes all of them when it replaces its state",
+       {"consul-blocking"}},
+  };
+}
+
 std::vector<SeededBug> ZnodeBugs() {
   return {
       {"zk_deletion_leaves_pzxid",
@@ -301,7 +346,8 @@ std::vector<SeededBug> ZnodeBugs() {
 
 std::vector<SeededBug> SharedBugs() {
   std::vector<SeededBug> bugs = HostBugs();
-  for (auto* list : {&FleetBugs, &KeyspaceBugs, &StoreBugs, &LockBugs, &ZooKeeperSessionBugs, &ZnodeBugs}) {
+  for (auto* list :
+       {&FleetBugs, &KeyspaceBugs, &StoreBugs, &LockBugs, &ZooKeeperSessionBugs, &ZnodeBugs, &ConsulBugs}) {
     for (SeededBug& bug : list()) bugs.push_back(std::move(bug));
   }
   return bugs;

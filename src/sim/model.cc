@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "coord/space/rows.h"
+#include "sim/consul/consul_model.h"
 #include "sim/zookeeper/znode_model.h"
 
 namespace quorate::sim {
@@ -103,6 +104,7 @@ bool Grows(const coord::TxnRequest& txn) {
 }
 bool Grows(const coord::CommandBody& body) {
   if (const auto* txn = std::get_if<coord::TxnRequest>(&body)) return Grows(*txn);
+  if (const auto* change = std::get_if<coord::ChangeConsul>(&body)) return change->adds_bytes != 0;
   return std::holds_alternative<coord::PutRequest>(body) || std::holds_alternative<coord::LeaseGrantRequest>(body);
 }
 
@@ -112,7 +114,8 @@ const std::vector<coord::RequestOp>& Branch(const coord::TxnRequest& txn, bool s
 
 }  // namespace
 
-Model::Model() : znodes_(std::make_unique<zookeeper::ZnodeModel>(*this)) {}
+Model::Model()
+    : znodes_(std::make_unique<zookeeper::ZnodeModel>(*this)), consul_(std::make_unique<consul::ConsulModel>()) {}
 Model::~Model() = default;
 
 template <class Body>
@@ -125,6 +128,14 @@ coord::CommandOutcome Model::Run(const Body& body) {
 coord::CommandOutcome Model::Run(const coord::FollowFleet& follow) {
   closed_ = closed_ || coord::CharterIn(follow.row).value().closed;
   return {};
+}
+
+coord::CommandOutcome Model::Run(const coord::ChangeConsul& change) {
+  if (level_ < coord::kConsulLevel) return Refused(StatusCode::kFailedPrecondition);
+  const auto index = static_cast<consul::Index>(newest());
+  coord::CommandOutcome outcome = Good(consul_->Run(change, index, time_ns_));
+  if (consul_->changed_at() == index) ++revision_;
+  return outcome;
 }
 
 coord::CommandOutcome Model::Execute(const coord::Command& command) {
@@ -563,7 +574,7 @@ struct BodyPrinter {
   void operator()(const coord::ZnodesWritten& written) const { out << "znodes " << static_cast<int>(written.code); }
   void operator()(const coord::ZnodeSessionAttached& attached) const { out << "attached " << attached.sequence; }
   void operator()(const coord::ZnodesChanged& changed) const { out << "znodes changed " << changed.count; }
-  void operator()(const coord::ConsulChanged&) const { out << "consul"; }
+  void operator()(const coord::ConsulChanged& changed) const { out << consul::Digest(changed); }
   void operator()(const coord::LocksChanged& changed) const { out << "locks changed " << changed.count; }
 };
 

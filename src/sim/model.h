@@ -2,7 +2,8 @@
 // nothing removed. Executes the decided commands once and says what each outcome, read and event must be.
 //
 // Used by sim/model_checker. It knows the commands that the workload makes: put, delete range, transaction (nested
-// too), compaction, leases, by LockModel locks, and by ZnodeModel znodes. Thread rule: one thread.
+// too), compaction, leases, by LockModel locks, by ZnodeModel znodes, and by ConsulModel Consul's. Thread rule: one
+// thread.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +20,9 @@
 
 namespace quorate::sim {
 
+namespace consul {
+class ConsulModel;
+}
 namespace zookeeper {
 class ZnodeModel;
 }
@@ -51,6 +55,7 @@ class Model {
   const std::map<std::int64_t, Lease>& leases() const { return leases_; }
   const LockModel& locks() const { return locks_; }
   const zookeeper::ZnodeModel& znodes() const { return *znodes_; }
+  const consul::ConsulModel& consul() const { return *consul_; }
 
  private:
   friend class LockModel;
@@ -61,7 +66,7 @@ class Model {
   coord::CommandOutcome Run(const coord::DeleteRangeRequest& erase);
   coord::CommandOutcome Run(const coord::TxnRequest& txn);
   coord::CommandOutcome Run(const coord::CompactRequest& compact);
-  static coord::CommandOutcome Run(const coord::ChangeConsul&) { return {}; }
+  coord::CommandOutcome Run(const coord::ChangeConsul& change);
   coord::CommandOutcome Run(const coord::LeaseGrantRequest& grant);
   coord::CommandOutcome Run(const coord::LeaseRevokeRequest& revoke);
   coord::CommandOutcome Run(const coord::LeaseRenewRequest& renew);
@@ -149,6 +154,7 @@ class Model {
   LockModel locks_{*this};
   bool closed_ = false;  // a space that was deleted
   std::unique_ptr<zookeeper::ZnodeModel> znodes_;
+  std::unique_ptr<consul::ConsulModel> consul_;
   coord::Envelope envelope_;         // of the command that runs
   std::vector<coord::Fence> shown_;  // by its compares, or the session that it ends
 };

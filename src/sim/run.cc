@@ -16,6 +16,7 @@
 #include "sim/churn.h"
 #include "sim/cluster.h"
 #include "sim/collections.h"
+#include "sim/consul/clients.h"
 #include "sim/draw.h"
 #include "sim/fleet/tenants.h"
 #include "sim/lock_clients.h"
@@ -56,6 +57,7 @@ class Simulation {
         locks_(options.seed, options.scenario, cluster_),
         zookeeper_(options.seed, options.scenario, cluster_),
         tenants_(options.seed, options.scenario, cluster_),
+        consul_(options.seed, options.scenario, cluster_),
         churn_(options.seed, cluster_),
         nemesis_(DrawNemesis(options, random_), cluster_, churn_) {}
 
@@ -67,6 +69,7 @@ class Simulation {
     sessions_.Start();
     locks_.Start();
     zookeeper_.Start();
+    consul_.Start();
     collections_.Start();
     tenants_.Start();
     churn_.Start();
@@ -113,6 +116,7 @@ class Simulation {
     sessions_.Stop();
     locks_.Stop();
     zookeeper_.Stop();
+    consul_.Stop();
     collections_.Stop();
     tenants_.Stop();
     // A newcomer may stay behind as long as clients write as fast as it reads.
@@ -240,6 +244,7 @@ class Simulation {
       CheckAccounts(*member, member->group().accounts());
       CheckAccounts(*member, member->machine().accounts());
       CheckAccounts(*member, zookeeper_.AccountsOf(member->id()));
+      CheckAccounts(*member, consul_.AccountsOf(member->id()));
     }
     return !cluster_.monitor().violated();
   }
@@ -270,6 +275,7 @@ class Simulation {
     }
     collections_.Judge();
     zookeeper_.Judge();
+    consul_.Judge();
     monitor.CheckLeasesEnded();
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
@@ -349,6 +355,7 @@ class Simulation {
   LockClients locks_;
   zookeeper::Clients zookeeper_;
   Tenants tenants_;
+  consul::Clients consul_;
   Churn churn_;
   Nemesis nemesis_;
   std::pair<std::uint64_t, std::uint64_t> good_asked_;      // operations of the clients, until they stopped

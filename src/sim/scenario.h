@@ -52,6 +52,7 @@ struct Scenario {
   std::optional<Span> sessions;  // clients that pipeline the commands of a session
   Span lockers;                  // clients that take locks
   Span zookeeper;                // clients of ZooKeeper's port
+  Span consul;                   // and of Consul's
   std::optional<std::uint64_t> think_max_ms;
   std::map<std::string, std::uint64_t> operations;  // weights of get, put, swap, delete; empty = drawn
   std::map<std::string, std::uint64_t> workloads;   // what else clients do, in turns of each kind per 1,000 s
