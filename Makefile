@@ -42,6 +42,7 @@ image: build packages-image
 test test-full: packages-zookeeper packages-zookeeper-clients
 test-full: packages-zookeeper-users
 test test-full bench: packages-consul
+test-full: packages-consul-users
 
 test: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests

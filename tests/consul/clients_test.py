@@ -9,13 +9,15 @@ import sys
 
 import consul
 
-from api import Connection
+from api import Connection, encoded
 from servers import CONSUL, PATIENCE_SECONDS, cluster, datacenter, free_ports, needs_consul, run, same, wait_for
 from daemons import patroni, running  # servers.py has made its folder known
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "compat/npm"))
 import npm_test  # noqa: E402
+
+PROMETHEUS = cluster.ROOT / "build/consul/usr/bin/prometheus"
 
 
 def the_python_client():
@@ -36,7 +38,7 @@ def the_python_client():
         assert client.agent.check.ttl_fail("service:web")
         same((client.session.info(session)[1], client.kv.get("lock")[1]), (None, None))
         client.event.fire("deploy", "now")
-        same([event["Payload"] for event in wait_for("the event", lambda: client.event.list("deploy")[1])], [b"now"])
+        same([event["Payload"] for event in wait_for("the event", lambda: client.event.list("deploy")[1])], [encoded("now")])
         same(client.agent.self()["Member"]["Name"], "n1")
 
 
@@ -56,6 +58,9 @@ def prometheus_follows_services():
             return {labels["__meta_consul_node"]: labels["__meta_consul_health"] for labels in (one["discoveredLabels"] for one in found)}
         wait_for(f"the targets {expected}", lambda: targets() == expected)
 
+    if not PROMETHEUS.exists():
+        return print("skip  prometheus_follows_services: tools/install-packages consul-users")
+
     with datacenter() as servers:
         member, web = servers.members[0], f"127.0.0.1:{free_ports(1)[0]}"
         (servers.directory / "prometheus.yml").write_text(json.dumps({"scrape_configs": [{
@@ -63,7 +68,7 @@ def prometheus_follows_services():
             "relabel_configs": [{"action": "drop"}]}]}))  # nothing is scraped
         for node, tag in (("a", "metrics"), ("b", "metrics"), ("c", "other")):
             member.register(node, "web", Tags=[tag])
-        with running([cluster.ROOT / "build/monitoring/usr/bin/prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
+        with running([PROMETHEUS, "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
                       f"--web.listen-address={web}"], servers.directory / "prometheus.log", cwd=servers.directory):
             wait_for_targets(a="passing", b="passing")
             member.put("catalog/deregister", {"Node": "a"}).good
@@ -102,7 +107,7 @@ def the_command_line():
         enter(member, f"kv get -token {token['SecretID']} app/a", "first")
         enter(member, f"kv put -token {token['SecretID']} app/a no", "403", "Permission denied", status=1)
         enter(member, f"acl token delete -id {token['AccessorID'][:13]}")
-        enter(member, f"kv get -token {token['SecretID']} app/a", "ACL not found", status=1)
+        enter(member, f"kv get -token {token['SecretID']} app/a", "403", status=1)
 
 
 @needs_consul

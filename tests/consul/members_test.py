@@ -109,10 +109,10 @@ def a_dead_member_turns_critical_and_its_sessions_stay():
         other, dead, _ = servers.leader_first()
         session = dead.session()
         dead.kill()
-        wait_for("its check", lambda: other.get(f"health/node/{dead.name}").good[0]["Status"] == "critical")
+        wait_for("its check", lambda: dead.name in [check["Node"] for check in other.get("health/state/critical").good])
         assert other.insist("PUT", f"kv/lock?acquire={session}").good
         dead.start()
-        servers.wait_healthy()
+        wait_for("it to pass again", lambda: other.get("health/state/critical").good == [])
 
 
 def a_session_ends_at_twice_its_ttl_and_a_check_at_its_own():

@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""What the port has and Consul has not, and what comparing with Consul cannot show."""
+import subprocess
+import urllib.parse
+
+from api import encoded
+from servers import PATIENCE_SECONDS, cluster, datacenter, ours, run, same, wait_for
+
+
+def locks(member, *words):
+    return subprocess.check_output([cluster.QUORATE, "locks", *words, "--endpoints", member.etcd], text=True, timeout=PATIENCE_SECONDS)
+
+
+@ours
+def a_guarded_key_wants_the_holders_token_by_every_door():
+    with datacenter() as servers:
+        member = servers.members[0]
+        session = member.session(Behavior="delete")
+        assert member.put(f"kv/billing/total?acquire={session}", "1").good
+        assert "consul:billing/total" in locks(member, "ls")
+        locks(member, "guard", "billing", "billing/", "--consul")
+        former = locks(member, "acquire", "billing", "--ttl", "1h").split()[0]
+        locks(member, "break", "billing", "--who", "olga", "--why", "it hangs")
+        token = locks(member, "acquire", "billing", "--ttl", "1h").split()[0]
+        writes = [("PUT", "kv/billing/total?", "2"), ("PUT", "kv/billing/new?cas=0", ""), ("PUT", f"kv/billing/own?acquire={session}", ""),
+                  ("PUT", "txn?", [{"KV": {"Verb": "set", "Key": key}} for key in ("free", "billing/txn")]),
+                  ("PUT", f"kv/billing/own?release={session}", ""), ("PUT", f"session/destroy/{session}?", None),
+                  ("DELETE", "kv/billing/new?", None), ("DELETE", "kv/bill?recurse", None)]
+        for method, path, body in writes:
+            before = member.get("kv/?recurse").body
+            same((path, [member.call(method, path + fence, body).code for fence in ("", f"&fence={former}", "&fence=x")]), (path, [409, 409, 400]))
+            same(member.get("kv/?recurse").body, before)
+            assert member.call(method, f"{path}&fence={token}", body).good and member.get("kv/?recurse").body != before, path
+        assert member.put("kv/free").good
+
+
+@ours
+def a_put_tells_its_index_when_asked():
+    with datacenter() as servers:
+        member, index = servers.members[0], 0
+        for value in "abb":
+            index = int(member.put(f"kv/a?cas={index}&modify-index", value).headers["x-consul-modifyindex"])
+            same(member.get("kv/a").good[0]["ModifyIndex"], index)
+        for path in ("kv/a", "kv/a?cas=0&modify-index"):
+            assert "x-consul-modifyindex" not in member.put(path).headers, path
+
+
+@ours
+def large_transactions_and_pages():
+    def pages(query):
+        after = ""
+        while after is not None:
+            answer = member.get(f"kv/k/?{query}&after={after}")
+            yield answer.good
+            after = answer.headers.get("x-quorate-after")
+
+    with datacenter(1, {"txn_max_ops": 1001}) as servers:
+        member, keys = servers.members[0], [f"k/{n // 10:02} ü&+/{n:03}" for n in range(1000)]
+        writes, absent = [{"KV": {"Verb": "set", "Key": key, "Value": encoded(key)}} for key in keys], [{"KV": {"Verb": "get", "Key": "absent"}}]
+        same([member.put("txn", writes + more * absent).code for more in (1, 2)], [409, 413])
+        same(member.get(f"kv/{urllib.parse.quote(keys[0])}").code, 404)
+        same(len({result["KV"]["ModifyIndex"] for result in member.put("txn", writes).good["Results"]}), 1)
+        same(member.get("kv/k/?keys").good, keys)
+        for query, limit in (("recurse", 300), ("keys", 250), ("keys&separator=/", 7)):
+            whole = member.get(f"kv/k/?{query}").good
+            same(list(pages(f"{query}&limit={limit}")), [whole[at:at + limit] for at in range(0, len(whole), limit)])
+
+
+def a_blocked_list_of_events_returns_with_the_next():
+    with datacenter() as servers, servers.members[0].connect() as blocked:
+        member = servers.members[0]
+        fired = [member.put("event/fire/deploy", "1").good["ID"]]
+        wait_for("the event", lambda: member.get("event/list").good)
+        blocked.send("GET", f"event/list?name=deploy&index={member.get('event/list?name=deploy').index}")
+        for path in ("other", "deploy?node=elsewhere", "deploy?service=absent"):
+            member.put(f"event/fire/{path}").good
+        fired.append(member.put("event/fire/deploy?node=n.", "2").good["ID"])
+        same([(event["ID"], event["Payload"]) for event in blocked.receive().good], list(zip(fired, map(encoded, "12"))))
+
+
+def near_sorts_by_coordinates():
+    with datacenter() as servers:
+        member = servers.members[0]
+        for node, place in (("a", 0.0), ("b", 0.3), ("c", 0.2)):
+            member.register(node, "web")
+            member.put("coordinate/update", {"Node": node, "Coord": {"Vec": [place] + 7 * [0], "Error": 0.1, "Adjustment": 0, "Height": 1e-5}}).good
+        for near, order in (("a", "acb"), ("c", "cba"), ("unknown", "abc")):
+            wait_for(f"the order {order}", lambda: [one["Node"] for one in member.get(f"catalog/service/web?near={near}").good] == list(order))
+
+
+if __name__ == "__main__":
+    run([a_guarded_key_wants_the_holders_token_by_every_door, a_put_tells_its_index_when_asked, large_transactions_and_pages,
+         a_blocked_list_of_events_returns_with_the_next, near_sorts_by_coordinates])
