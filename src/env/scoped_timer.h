@@ -1,0 +1,35 @@
+// ScopedTimer: one task of an executor that never runs after its owner is gone.
+//
+// A member of who may be destroyed at any time. Thread rule: the executor's. The task may set or destroy its timer.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "env/executor.h"
+
+namespace quorate::env {
+
+class ScopedTimer {
+ public:
+  explicit ScopedTimer(Executor& executor) : executor_(executor) {}
+  ScopedTimer(const ScopedTimer&) = delete;
+  ScopedTimer& operator=(const ScopedTimer&) = delete;
+  ~ScopedTimer() { Cancel(); }
+
+  // In place of what it was set to.
+  void Set(std::uint64_t delay_ns, std::function<void()> task) {
+    Cancel();
+    id_ = executor_.After(delay_ns, std::move(task));
+  }
+  void Cancel() {
+    if (id_ != 0) executor_.Cancel(std::exchange(id_, 0));
+  }
+
+ private:
+  Executor& executor_;
+  TimerId id_ = 0;
+};
+
+}  // namespace quorate::env

@@ -1,0 +1,88 @@
+#include "net/ip_address.h"
+
+#include <arpa/inet.h>
+
+#include <charconv>
+
+#include "base/quantities.h"
+
+namespace quorate::net {
+namespace {
+
+constexpr std::string_view kBeforeIpv4{"\0\0\0\0\0\0\0\0\0\0\xff\xff", 12};
+
+std::optional<IpNetwork> ParseNetwork(std::string_view text) {
+  const std::size_t slash = text.find('/');
+  const std::optional<IpAddress> address = IpAddress::Parse(text.substr(0, slash));
+  if (!address) return std::nullopt;
+  const auto all = static_cast<unsigned>(8 * address->bytes().size());
+  unsigned bits = all;
+  if (slash != std::string_view::npos) {
+    const auto [end, error] = std::from_chars(text.begin() + slash + 1, text.end(), bits);
+    if (error != std::errc() || end != text.end() || bits > all) return std::nullopt;
+  }
+  return IpNetwork{address->Prefix(bits), bits};
+}
+
+}  // namespace
+
+std::optional<IpAddress> IpAddress::Parse(std::string_view text) {
+  if (text.find('\0') != std::string_view::npos) return std::nullopt;
+  const std::string whole(text);
+  char bytes[16];
+  if (::inet_pton(AF_INET, whole.c_str(), bytes) == 1) return OfBytes({bytes, 4});
+  if (::inet_pton(AF_INET6, whole.c_str(), bytes) == 1) return OfBytes({bytes, 16});
+  return std::nullopt;
+}
+
+std::optional<IpAddress> IpAddress::OfBytes(std::string_view bytes) {
+  if (bytes.size() != 4 && bytes.size() != 16) return std::nullopt;
+  IpAddress address;
+  kBeforeIpv4.copy(address.bytes_.data(), kBeforeIpv4.size());
+  bytes.copy(address.bytes_.end() - bytes.size(), bytes.size());
+  return address;
+}
+
+IpAddress IpAddress::OfSocket(const sockaddr& socket) {
+  const auto of = [](const auto& raw) { return *OfBytes({reinterpret_cast<const char*>(&raw), sizeof raw}); };
+  if (socket.sa_family == AF_INET) return of(reinterpret_cast<const sockaddr_in&>(socket).sin_addr);
+  if (socket.sa_family == AF_INET6) return of(reinterpret_cast<const sockaddr_in6&>(socket).sin6_addr);
+  return {};
+}
+
+bool IpAddress::v4() const {
+  return std::string_view(bytes_.data(), kBeforeIpv4.size()) == kBeforeIpv4;
+}
+
+std::string_view IpAddress::bytes() const {
+  return {bytes_.begin() + (v4() ? kBeforeIpv4.size() : 0), bytes_.end()};
+}
+
+std::string IpAddress::ToString() const {
+  char text[INET6_ADDRSTRLEN];
+  return ::inet_ntop(v4() ? AF_INET : AF_INET6, bytes().data(), text, sizeof text);
+}
+
+IpAddress IpAddress::Prefix(unsigned bits) const {
+  IpAddress prefix = *this;
+  const std::size_t split = bytes_.size() - bytes().size() + bits / 8;
+  for (std::size_t at = split; at < bytes_.size(); ++at) {
+    prefix.bytes_[at] = static_cast<char>(at == split ? bytes_[at] & (0xff00 >> bits % 8) : 0);
+  }
+  return prefix;
+}
+
+Result<std::vector<IpNetwork>> ParseNetworks(std::string_view list) {
+  std::vector<IpNetwork> networks;
+  for (const std::string_view part : SplitList(list)) {
+    const std::optional<IpNetwork> network = ParseNetwork(part);
+    if (!network) {
+      return Status::InvalidArgument("\"" + std::string(part) +
+                                     "\" is no network: write it like 10.0.0.0/8, fd00::/8 or 127.0.0.1");
+    }
+    networks.push_back(*network);
+  }
+  return networks;
+}
+
+}  // namespace quorate::net
