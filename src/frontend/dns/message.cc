@@ -1,0 +1,149 @@
+#include "frontend/dns/message.h"
+
+#include <algorithm>
+
+namespace quorate::frontend::dns {
+namespace {
+
+constexpr std::uint16_t kIsAnswer = 0x8000, kOpcode = 0x7800, kAuthoritative = 0x0400, kTruncated = 0x0200;
+constexpr std::uint16_t kRecursionDesired = 0x0100, kCheckingDisabled = 0x0010;
+constexpr std::uint16_t kDnssecOk = 0x8000;  // among EDNS's flags
+constexpr std::uint16_t kInternet = 1, kAnyClass = 255;
+constexpr unsigned kPointerMark = 0xc0;
+constexpr std::size_t kLabelBytesMax = 63, kNameBytesMax = 255;
+constexpr std::size_t kTypeAndClassBytes = 4, kBeforeDataBytes = 10;
+
+// How long the name is that `bytes` begin with; 0 if they begin with none.
+std::size_t NameBytes(std::string_view bytes, bool may_point) {
+  for (std::size_t at = 0; at < std::min(bytes.size(), kNameBytesMax);) {
+    const auto size = static_cast<unsigned char>(bytes[at]);
+    if (size == 0) return at + 1;
+    if (size > kLabelBytesMax) return may_point && size >= kPointerMark ? at + kPointerBytes : 0;
+    at += 1 + size;
+  }
+  return 0;
+}
+
+// Of the records behind the question only EDNS's means anything.
+Code ReadRecords(std::string_view bytes, std::size_t count, Query* query) {
+  Code code = Code::kNoError;
+  for (; count > 0; --count) {
+    const std::size_t name = NameBytes(bytes, true);
+    if (name == 0 || bytes.size() < name + kBeforeDataBytes) return Code::kFormatError;
+    bytes.remove_prefix(name);
+    if (Type{Read16(bytes)} == Type::kOpt) {
+      if (name != 1 || query->edns_bytes) return Code::kFormatError;
+      query->edns_bytes = Read16(bytes.substr(2));
+      if (const char version = bytes[5]; version != 0) code = Code::kBadVersion;
+      query->dnssec_ok = (Read16(bytes.substr(6)) & kDnssecOk) != 0;
+    }
+    const std::size_t body = kBeforeDataBytes + Read16(bytes.substr(8));
+    if (bytes.size() < body) return Code::kFormatError;
+    bytes.remove_prefix(body);
+  }
+  return code;
+}
+
+Code ReadSections(std::string_view message, Query* query) {
+  const auto count = [&](std::size_t section) -> std::size_t { return Read16(message.substr(4 + 2 * section)); };
+  const std::string_view rest = message.substr(kHeaderBytes);
+  const std::size_t name = NameBytes(rest, false);
+  if (count(0) != 1 || name == 0 || rest.size() < name + kTypeAndClassBytes) return Code::kFormatError;
+  query->question = rest.substr(0, name + kTypeAndClassBytes);
+  query->name = rest.substr(0, name);
+  query->type = Type{Read16(rest.substr(name))};
+  const Code records = ReadRecords(rest.substr(query->question.size()), count(1) + count(2) + count(3), query);
+  if (records != Code::kNoError) return records;
+  if (query->type == Type::kAxfr || query->type == Type::kIxfr) return Code::kNotImplemented;
+  const std::uint16_t of_class = Read16(rest.substr(name + 2));
+  return of_class == kInternet || of_class == kAnyClass ? Code::kNoError : Code::kRefused;
+}
+
+}  // namespace
+
+std::optional<Query> ReadQuery(std::string_view message) {
+  if (message.size() < kHeaderBytes) return std::nullopt;
+  Query query;
+  query.id = Read16(message);
+  query.flags = Read16(message.substr(2));
+  if ((query.flags & kIsAnswer) != 0) return std::nullopt;
+  query.refusal = ReadSections(message, &query);
+  if ((query.flags & kOpcode) != 0) query.refusal = Code::kNotImplemented;
+  return query;
+}
+
+std::optional<std::string> EncodeName(std::string_view text) {
+  std::string name;
+  do {
+    const std::string_view label = text.substr(0, text.find('.'));
+    if (label.empty() || label.size() > kLabelBytesMax) return std::nullopt;
+    name.append(1, static_cast<char>(label.size())).append(label);
+    text.remove_prefix(std::min(text.size(), label.size() + 1));
+  } while (!text.empty());
+  if (name.size() >= kNameBytesMax) return std::nullopt;
+  return name + '\0';
+}
+
+std::vector<std::string_view> LabelsOf(std::string_view name) {
+  std::vector<std::string_view> labels;
+  for (; name.front() != 0; name.remove_prefix(1 + labels.back().size())) {
+    labels.push_back(name.substr(1, static_cast<unsigned char>(name.front())));
+  }
+  return labels;
+}
+
+std::uint16_t Read16(std::string_view bytes) {
+  return static_cast<std::uint16_t>(static_cast<unsigned char>(bytes[0]) << 8 | static_cast<unsigned char>(bytes[1]));
+}
+
+void Append16(std::size_t value, std::string* out) {
+  out->push_back(static_cast<char>(value >> 8));
+  out->push_back(static_cast<char>(value));
+}
+
+void Append32(std::uint32_t value, std::string* out) {
+  Append16(value >> 16, out);
+  Append16(value, out);
+}
+
+void AppendPointer(std::size_t offset, std::string* out) {
+  Append16(kPointerMark << 8 | offset, out);
+}
+
+std::string RecordBody(Type type, std::uint32_t ttl, std::string_view data) {
+  std::string body;
+  Append16(static_cast<std::size_t>(type), &body);
+  Append16(kInternet, &body);
+  Append32(ttl, &body);
+  Append16(data.size(), &body);
+  body.append(data);
+  return body;
+}
+
+void BeginAnswer(const Query& query, std::string* out) {
+  out->assign(kHeaderBytes, '\0').append(query.question);
+}
+
+void EndAnswer(const Query& query, const Summary& summary, std::size_t udp_bytes, std::string* out) {
+  const auto code = static_cast<std::uint32_t>(summary.code);
+  if (query.edns_bytes) {
+    out->push_back('\0');
+    Append16(static_cast<std::size_t>(Type::kOpt), out);
+    Append16(udp_bytes, out);
+    Append32((code >> 4) << 24 | (query.dnssec_ok ? kDnssecOk : 0), out);
+    Append16(0, out);
+  }
+  std::size_t flags = kIsAnswer | (query.flags & (kOpcode | kRecursionDesired | kCheckingDisabled)) | (code & 15);
+  if (summary.code == Code::kNoError || summary.code == Code::kNoSuchName) flags |= kAuthoritative;
+  if (summary.truncated) flags |= kTruncated;
+  std::string header;
+  Append16(query.id, &header);
+  Append16(flags, &header);
+  Append16(query.question.empty() ? 0 : 1, &header);
+  Append16(summary.answers, &header);
+  Append16(summary.authorities, &header);
+  Append16(summary.additionals + (query.edns_bytes ? 1 : 0), &header);
+  header.copy(out->data(), kHeaderBytes);
+}
+
+}  // namespace quorate::frontend::dns

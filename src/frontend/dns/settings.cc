@@ -1,0 +1,94 @@
+#include "frontend/dns/settings.h"
+
+#include <utility>
+
+#include "base/nearest.h"
+#include "base/quantities.h"
+#include "frontend/dns/message.h"
+#include "net/header_fields.h"
+
+namespace quorate::frontend::dns {
+namespace {
+
+constexpr std::string_view kTtlOfService = "service_ttl.";
+constexpr std::size_t kDomainBytesMax = 100;  // the longest name that is made below it is still a name
+constexpr std::uint64_t kDatagramBytesMax = 65'000;
+constexpr std::uint64_t kRateBytesMax = 1 << 30;
+
+Result<std::uint32_t> ParseTtl(std::string_view text) {
+  const Result<std::uint64_t> time = ParseDuration(text, kNsPerSecond);
+  RETURN_IF_ERROR(time.status());
+  if (*time % kNsPerSecond != 0 || *time / kNsPerSecond > INT32_MAX) {
+    return Status::InvalidArgument("a TTL is in whole seconds, and below 68 years");
+  }
+  return static_cast<std::uint32_t>(*time / kNsPerSecond);
+}
+
+Result<std::string> ParseDomain(std::string_view text) {
+  if (!EncodeName(text) || text.size() > kDomainBytesMax) {
+    return Status::InvalidArgument("\"" + std::string(text) + "\" is no domain of at most 100 bytes");
+  }
+  if (text.ends_with('.')) text.remove_suffix(1);
+  return net::LowerCase(text);
+}
+
+Result<std::uint64_t> ParseBytesUpTo(std::string_view text, std::uint64_t most) {
+  Result<std::uint64_t> bytes = ParseBytes(text);
+  if (!bytes.ok() || (*bytes >= kPlainUdpBytes && *bytes <= most)) return bytes;
+  return Status::InvalidArgument("it is between 512 and " + std::to_string(most) + " bytes");
+}
+
+Status SetOne(const std::string& key, const std::string& value, Settings& settings) {
+  const auto set = [](auto& field, auto parsed) {
+    if (parsed.ok()) field = *parsed;
+    return parsed.status();
+  };
+  if (key == "domain") return set(settings.domain, ParseDomain(value));
+  if (key == "alt_domain") return set(settings.alt_domain, ParseDomain(value));
+  if (key == "node_ttl") return set(settings.node_ttl, ParseTtl(value));
+  if (key == "negative_ttl") return set(settings.negative_ttl, ParseTtl(value));
+  if (key == "service_ttl") return set(settings.service_ttls["*"], ParseTtl(value));
+  if (key.starts_with(kTtlOfService))
+    return set(settings.service_ttls[key.substr(kTtlOfService.size())], ParseTtl(value));
+  if (key == "only_passing") return set(settings.only_passing, ParseSwitch(value));
+  if (key == "udp_bytes") return set(settings.udp_bytes, ParseBytesUpTo(value, kDatagramBytesMax));
+  if (key == "rate") return set(settings.rate_bytes, ParseBytesUpTo(value, kRateBytesMax));
+  if (key == "trusted") return set(settings.trusted, net::ParseNetworks(value));
+  if (key == "token_file") return set(settings.token_file, Result<std::string>(value));
+  if (key == "recursors") return Status::InvalidArgument("other names are not resolved here: put a resolver in front");
+  const std::string meant(Nearest(key, {"domain", "alt_domain", "node_ttl", "negative_ttl", "service_ttl",
+                                        "only_passing", "udp_bytes", "rate", "trusted", "token_file"}));
+  return Status::InvalidArgument("there is no such setting" + (meant.empty() ? "" : "; did you mean " + meant + "?"));
+}
+
+}  // namespace
+
+std::uint32_t Settings::ServiceTtl(std::string_view lower_case_name) const {
+  std::uint32_t ttl = 0;
+  for (const auto& [pattern, seconds] : service_ttls) {  // of those that match, the longest comes last
+    if (pattern == lower_case_name) return seconds;
+    if (pattern.ends_with('*') && lower_case_name.starts_with(pattern.substr(0, pattern.size() - 1))) ttl = seconds;
+  }
+  return ttl;
+}
+
+Result<Settings> ParseSettings(std::string_view list) {
+  std::vector<std::pair<std::string, std::string>> given;
+  for (const std::string_view part : SplitList(list)) {
+    if (const std::size_t equals = part.find('='); equals != std::string_view::npos) {
+      given.emplace_back(net::LowerCase(Trim(part.substr(0, equals))), Trim(part.substr(equals + 1)));
+    } else if (!given.empty() && given.back().first == "trusted") {
+      given.back().second.append(",").append(part);
+    } else {
+      return Status::InvalidArgument("\"" + std::string(part) + "\" is not KEY=VALUE");
+    }
+  }
+  Settings settings;
+  for (const auto& [key, value] : given) {
+    const Status set = SetOne(key, value, settings);
+    if (!set.ok()) return Status::InvalidArgument(key + ": " + set.message());
+  }
+  return settings;
+}
+
+}  // namespace quorate::frontend::dns

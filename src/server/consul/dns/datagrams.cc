@@ -1,0 +1,117 @@
+#include "server/consul/dns/datagrams.h"
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include <array>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/udp.hpp>
+#include <cstddef>
+#include <cstring>
+
+namespace quorate::server::consul {
+
+class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
+ public:
+  Impl(net::Reactor& reactor, frontend::dns::Responder& responder)
+      : responder_(responder), socket_(reactor.context()) {}
+
+  Status Listen(const env::HostPort& address) {
+    boost::system::error_code error;
+    const auto found = Udp::resolver(socket_.get_executor())
+                           .resolve(address.host, std::to_string(address.port), Udp::resolver::passive, error);
+    const Udp::endpoint endpoint = error ? Udp::endpoint() : found.begin()->endpoint();
+    if (!error) socket_.open(endpoint.protocol(), error);
+    if (!error) socket_.bind(endpoint, error);
+    if (error) return Status::Unavailable("cannot listen on " + address.ToString() + " (UDP): " + error.message());
+    socket_.set_option(Udp::socket::receive_buffer_size(kSocketBytes), error);  // as far as the system allows
+    socket_.set_option(Udp::socket::send_buffer_size(kSocketBytes), error);
+    const bool v4 = endpoint.address().is_v4();
+    const int tell_whom = endpoint.address().is_unspecified() ? 1 : 0;
+    ::setsockopt(socket_.native_handle(), v4 ? IPPROTO_IP : IPPROTO_IPV6, v4 ? IP_PKTINFO : IPV6_RECVPKTINFO,
+                 &tell_whom, sizeof tell_whom);
+    Await();
+    return Status::Ok();
+  }
+
+ private:
+  using Udp = boost::asio::ip::udp;
+  static constexpr std::size_t kBatch = 32;
+  static constexpr int kSocketBytes = 1 << 20;
+  static constexpr std::uint64_t kBatchNsMax = 50'000'000;
+
+  struct Slot {
+    sockaddr_in6 from;
+    alignas(cmsghdr) char asked[CMSG_SPACE(sizeof(in6_pktinfo))];  // which of our addresses
+    char question[1500];
+    iovec bytes;
+    std::string answer;
+  };
+
+  // Ends in the next turn if more is there.
+  void Await() {
+    socket_.async_wait(Udp::socket::wait_read, [weak = weak_from_this()](const boost::system::error_code&) {
+      const auto self = weak.lock();
+      if (self == nullptr) return;
+      self->Send(self->Answer(self->Receive()));
+      self->Await();
+    });
+  }
+
+  int Receive() {
+    for (std::size_t i = 0; i < kBatch; ++i) {
+      Slot& slot = slots_[i];
+      slot.bytes = {slot.question, sizeof slot.question};
+      messages_[i].msg_hdr = {&slot.from, sizeof slot.from, &slot.bytes, 1, slot.asked, sizeof slot.asked, 0};
+    }
+    return ::recvmmsg(socket_.native_handle(), messages_.data(), kBatch, MSG_DONTWAIT, nullptr);
+  }
+
+  // Turns the messages round, and says how many there are now.
+  int Answer(int received) {
+    const std::uint64_t now_ns = net::Reactor::CoarseNowNs();
+    int answered = 0;
+    for (int i = 0; i < received; ++i) {
+      Slot& slot = slots_[i];
+      const auto from = net::IpAddress::OfSocket(*static_cast<const sockaddr*>(messages_[i].msg_hdr.msg_name));
+      responder_.AnswerDatagram({slot.question, messages_[i].msg_len}, from, now_ns, &slot.answer);
+      slot.bytes = {slot.answer.data(), slot.answer.size()};
+      ForgetInterface(messages_[i].msg_hdr);
+      if (!slot.answer.empty()) messages_[answered++] = messages_[i];
+      if (net::Reactor::CoarseNowNs() - now_ns > kBatchNsMax) break;
+    }
+    return answered;
+  }
+
+  // The way back need not be the way in.
+  static void ForgetInterface(msghdr& message) {
+    cmsghdr* const asked = CMSG_FIRSTHDR(&message);
+    if (asked == nullptr) return;
+    const bool v4 = asked->cmsg_level == IPPROTO_IP;
+    const std::size_t at = v4 ? offsetof(in_pktinfo, ipi_ifindex) : offsetof(in6_pktinfo, ipi6_ifindex);
+    std::memset(CMSG_DATA(asked) + at, 0, sizeof(int));
+  }
+
+  // One that cannot be sent does not keep the others back.
+  void Send(int count) {
+    for (int sent = 0; sent < count;) {
+      sent += std::max(1, ::sendmmsg(socket_.native_handle(), &messages_[sent], count - sent, MSG_DONTWAIT));
+    }
+  }
+
+  frontend::dns::Responder& responder_;
+  Udp::socket socket_;
+  std::array<Slot, kBatch> slots_{};
+  std::array<mmsghdr, kBatch> messages_{};
+};
+
+Datagrams::Datagrams(net::Reactor& reactor, frontend::dns::Responder& responder)
+    : impl_(std::make_shared<Impl>(reactor, responder)) {}
+
+Datagrams::~Datagrams() = default;
+
+Status Datagrams::Listen(const env::HostPort& address) {
+  return impl_->Listen(address);
+}
+
+}  // namespace quorate::server::consul

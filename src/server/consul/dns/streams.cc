@@ -1,0 +1,104 @@
+#include "server/consul/dns/streams.h"
+
+#include <utility>
+
+#include "net/acceptor.h"
+#include "net/tcp_stream.h"
+
+namespace quorate::server::consul {
+
+class Streams::Connection final : public net::StreamEvents,
+                                  public std::enable_shared_from_this<Connection>,
+                                  private net::Timer {
+ public:
+  Connection(Streams& all, net::Acceptor::Protocol::socket socket, const net::IpAddress& from)
+      : all_(all), stream_(all.reactor_, std::move(socket)), from_(from) {}
+
+  void Serve() {
+    place_ = all_.connections_.insert(all_.connections_.end(), shared_from_this());
+    NoteUse();
+    stream_.WaitReadable(shared_from_this());
+  }
+
+  void Close() {
+    const auto self = shared_from_this();
+    Disarm();
+    stream_.Close();
+    all_.connections_.erase(place_);
+  }
+
+ private:
+  static constexpr std::size_t kLengthBytes = 2, kReadAtOnce = 4096;
+  static constexpr std::uint64_t kIdleNs = 10'000'000'000;
+
+  void OnTimer() override { Close(); }
+
+  void OnReadable() override {
+    const std::span<char> buffer = all_.reactor_.read_buffer().first(kReadAtOnce);
+    const net::IoResult got = stream_.Read(buffer);
+    if (got.state == net::IoResult::State::kClosed) return Close();
+    input_.append(buffer.data(), got.bytes);
+    OnWritable();
+  }
+
+  // One answer at a time, so that others have their turns.
+  void OnWritable() override {
+    if (output_.empty() && has_question() && !Answer()) return Close();
+    const net::IoResult put = stream_.Write(output_);
+    if (put.state == net::IoResult::State::kClosed) return Close();
+    output_.erase(0, put.bytes);
+    if (output_.empty() && !has_question()) return stream_.WaitReadable(shared_from_this());
+    stream_.WaitWritable(shared_from_this());
+  }
+
+  bool has_question() const {
+    return input_.size() >= kLengthBytes && input_.size() >= kLengthBytes + frontend::dns::Read16(input_);
+  }
+
+  bool Answer() {
+    const std::size_t size = frontend::dns::Read16(input_);
+    std::string answer;
+    all_.responder_.AnswerOnStream(std::string_view(input_).substr(kLengthBytes, size), from_, &answer);
+    input_.erase(0, kLengthBytes + size);
+    frontend::dns::Append16(answer.size(), &output_);
+    output_ += answer;
+    NoteUse();
+    return !answer.empty();
+  }
+
+  void NoteUse() {
+    all_.connections_.splice(all_.connections_.end(), all_.connections_, place_);
+    all_.reactor_.Arm(*this, net::Reactor::NowNs() + kIdleNs);
+  }
+
+  Streams& all_;
+  net::TcpStream stream_;
+  const net::IpAddress from_;
+  std::list<std::shared_ptr<Connection>>::iterator place_;
+  std::string input_, output_;
+};
+
+Streams::Streams(net::Reactor& reactor, frontend::dns::Responder& responder, std::size_t connections_max)
+    : reactor_(reactor), responder_(responder) {
+  const auto take = [this, connections_max](net::Acceptor::Protocol::socket socket) {
+    boost::system::error_code gone;
+    const auto from = net::IpAddress::OfSocket(*socket.remote_endpoint(gone).data());
+    if (gone) return;
+    std::make_shared<Connection>(*this, std::move(socket), from)->Serve();
+    if (connections_.size() > connections_max) connections_.front()->Close();
+  };
+  acceptor_ = std::make_shared<net::Acceptor>(reactor.context(), take);
+}
+
+Streams::~Streams() {
+  acceptor_->Close();
+  while (!connections_.empty()) connections_.front()->Close();
+}
+
+Result<std::uint16_t> Streams::Listen(const env::HostPort& address) {
+  Result<std::uint16_t> port = acceptor_->Bind(address.host, address.port);
+  if (port.ok()) acceptor_->Accept();
+  return port;
+}
+
+}  // namespace quorate::server::consul

@@ -1,0 +1,42 @@
+// Streams: DNS over TCP on one address (RFC 7766): messages behind their lengths, any number on a connection.
+//
+// Made by DnsPort. Thread rule: the reactor's thread. Invariants:
+//  1. A connection holds one answer; while its client does not take that, nothing is read.
+//  2. One that has brought no whole question for ten seconds is closed; so is the longest idle when room is needed.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <memory>
+
+#include "base/result.h"
+#include "env/posix/host_port.h"
+#include "frontend/dns/responder.h"
+#include "net/reactor.h"
+
+namespace quorate::net {
+class Acceptor;
+}
+
+namespace quorate::server::consul {
+
+class Streams {
+ public:
+  Streams(net::Reactor& reactor, frontend::dns::Responder& responder, std::size_t connections_max);
+  Streams(const Streams&) = delete;
+  Streams& operator=(const Streams&) = delete;
+  ~Streams();
+
+  Result<std::uint16_t> Listen(const env::HostPort& address);  // once; the port
+
+ private:
+  class Connection;
+
+  net::Reactor& reactor_;
+  frontend::dns::Responder& responder_;
+  std::shared_ptr<net::Acceptor> acceptor_;
+  std::list<std::shared_ptr<Connection>> connections_;  // the longest idle first
+};
+
+}  // namespace quorate::server::consul
