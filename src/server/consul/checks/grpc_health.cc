@@ -1,0 +1,48 @@
+#include "server/consul/checks/grpc_health.h"
+
+#include <utility>
+
+#include "base/codec.h"
+
+namespace quorate::server::consul {
+namespace {
+
+// Request and response have one field each.
+constexpr std::uint8_t kServiceField = 0x0a;
+constexpr std::string_view kStatusIsServing = "\x08\x01";
+constexpr net::ChannelOptions kHealthChannel{.connect_timeout_ns = 3'600'000'000'000, .max_message_bytes = 4096};
+
+}  // namespace
+
+GrpcHealth::GrpcHealth(net::Reactor& reactor, env::Executor& executor, const std::string& service, Done done)
+    : done_(std::move(done)),
+      later_(executor),
+      channel_(reactor, kHealthChannel, [this](net::ChannelState state, const Status& why) { OnState(state, why); }) {
+  Writer request;
+  request.Put8(kServiceField);
+  request.PutBytes(service);
+  request_ = std::move(request).Take();
+}
+
+void GrpcHealth::Ask(const env::HostPort& where, std::shared_ptr<env::TlsContext> tls) {
+  channel_.Connect(where.host, where.port, std::move(tls));
+}
+
+void GrpcHealth::OnState(net::ChannelState state, const Status& why) {
+  if (state == net::ChannelState::kReady) channel_.Unary("/grpc.health.v1.Health/Check", request_, this, 0);
+  if (state == net::ChannelState::kClosed) End(Status::FailedPrecondition(why.message()));
+}
+
+void GrpcHealth::OnMessage(std::string_view message) {
+  End(message.starts_with(kStatusIsServing) ? Status::Ok() : Status::Unavailable("it is not SERVING"));
+}
+
+void GrpcHealth::OnDone(const net::CallEnd& end) {
+  End(Status::Unavailable("code " + std::to_string(static_cast<int>(end.status.code())) + ": " + end.status.message()));
+}
+
+void GrpcHealth::End(const Status& status) {
+  if (done_) later_.Set(0, [done = std::exchange(done_, nullptr), status] { done(status); });
+}
+
+}  // namespace quorate::server::consul

@@ -1,0 +1,44 @@
+#include "server/consul/checks/reach.h"
+
+#include <algorithm>
+
+#include "net/header_fields.h"
+
+namespace quorate::server::consul {
+namespace {
+
+// A connection to the unspecified address goes to loopback.
+const std::vector<net::IpNetwork>& NetworksOfThisHost() {
+  static const auto networks = *net::ParseNetworks("127.0.0.0/8,::1,0.0.0.0/8,::");
+  return networks;
+}
+
+const std::vector<net::IpNetwork>& NetworksOfThisLink() {
+  static const auto networks = *net::ParseNetworks("169.254.0.0/16,fe80::/10");
+  return networks;
+}
+
+const net::IpNetwork* HolderOf(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address) {
+  const auto found = std::ranges::find_if(networks, [&](const auto& network) { return network.Holds(address); });
+  return found == networks.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+Status MayCall(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address) {
+  const net::IpNetwork* guarded = HolderOf(NetworksOfThisHost(), address);
+  if (guarded == nullptr) guarded = HolderOf(NetworksOfThisLink(), address);
+  for (const net::IpNetwork& network : networks) {
+    if (network.Holds(address) && (guarded == nullptr || guarded->Holds(network))) return Status::Ok();
+  }
+  std::string why = address.ToString() + " is not in --check-networks";
+  if (guarded != nullptr) why += ", where loopback and link-local addresses must be named themselves";
+  return {StatusCode::kPermissionDenied, why};
+}
+
+bool MeansThisHost(const std::string& host) {
+  const auto address = net::IpAddress::Parse(host);
+  return address ? HolderOf(NetworksOfThisHost(), *address) != nullptr : net::LowerCase(host) == "localhost";
+}
+
+}  // namespace quorate::server::consul

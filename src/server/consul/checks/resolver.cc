@@ -1,0 +1,89 @@
+#include "server/consul/checks/resolver.h"
+
+#include <netdb.h>
+
+#include <deque>
+#include <mutex>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+namespace quorate::server::consul {
+
+struct Resolver::Shared {
+  static constexpr int kThreadsMax = 16;
+
+  struct Question {
+    std::string host;
+    std::weak_ptr<Done> done;
+  };
+
+  static Result<Addresses> AskSystem(const std::string& host) {
+    addrinfo hints{}, *found = nullptr;
+    hints.ai_socktype = SOCK_STREAM;
+    if (const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found)) {
+      return Status::NotFound(std::string("the name does not resolve: ") + ::gai_strerror(error));
+    }
+    Addresses addresses;
+    for (const addrinfo* at = found; at != nullptr; at = at->ai_next)
+      addresses.push_back(net::IpAddress::OfSocket(*at->ai_addr));
+    ::freeaddrinfo(found);
+    return addresses;
+  }
+
+  void Work() {
+    std::unique_lock lock(mutex);
+    while (!questions.empty()) {
+      const Question question = std::move(questions.front());
+      questions.pop_front();
+      if (question.done.expired()) continue;
+      lock.unlock();
+      const Result<Addresses> addresses = AskSystem(question.host);
+      lock.lock();
+      Answer(question.done, addresses);
+    }
+    --threads;
+  }
+
+  void Answer(const std::weak_ptr<Done>& done, const Result<Addresses>& addresses) const {
+    if (executor == nullptr) return;
+    executor->Post([done, addresses] {
+      if (const auto held = done.lock()) (*held)(addresses);
+    });
+  }
+
+  std::mutex mutex;                   // of the rest
+  env::Executor* executor = nullptr;  // null: the resolver is gone
+  std::deque<Question> questions;
+  int threads = 0;
+};
+
+Resolver::Resolver(env::Executor& executor) : shared_(std::make_shared<Shared>()) {
+  shared_->executor = &executor;
+}
+
+Resolver::~Resolver() {
+  const std::lock_guard lock(shared_->mutex);
+  shared_->executor = nullptr;
+}
+
+std::shared_ptr<Resolver::Done> Resolver::Resolve(const std::string& host, Done done) {
+  auto held = std::make_shared<Done>(std::move(done));
+  const std::lock_guard lock(shared_->mutex);
+  if (const auto address = net::IpAddress::Parse(host)) {
+    shared_->Answer(held, Addresses{*address});
+    return held;
+  }
+  try {
+    if (shared_->threads < Shared::kThreadsMax) {
+      std::thread(&Shared::Work, shared_).detach();
+      ++shared_->threads;
+    }
+    shared_->questions.push_back({host, held});
+  } catch (const std::system_error& error) {
+    shared_->Answer(held, Status::ResourceExhausted(std::string("no thread to resolve the name: ") + error.what()));
+  }
+  return held;
+}
+
+}  // namespace quorate::server::consul

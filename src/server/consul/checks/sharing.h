@@ -1,0 +1,43 @@
+// Sharing: which member runs a check.
+//
+// A member that runs checks says so in a note, anew at every beat, and removes the notes of those that have let
+// kBeatsMissed of its own beats pass. So all see the same list, without a clock, and one is off it whatever keeps it
+// from reporting: its death, a pause, a cut in the network. Each check goes to the listed member that draws the highest
+// number for it: when one comes or goes, only its own share moves.
+//
+// Owned by CheckRunner. Thread rule: the store's.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <string>
+#include <string_view>
+
+#include "coord/consul/operations.h"
+
+namespace quorate::server::consul {
+
+class Sharing {
+ public:
+  static constexpr std::size_t kBeatsMissed = 4;
+  enum class Duty {
+    kNone,
+    kRun,
+    kMourn,  // it calls the loopback of a member that is not listed: nobody can run it
+  };
+
+  explicit Sharing(std::string_view own_node) : self_(coord::consul::Lower(own_node)) {}
+
+  bool Follow(const coord::consul::Store& store);  // whether duties may have changed
+  coord::consul::Operations Beat(const coord::consul::Store& store) const;
+  Duty DutyOf(const coord::consul::Check& check) const;  // REQUIRES HasTarget
+
+ private:
+  bool settled() const { return beats_.size() == kBeatsMissed; }  // all who live have had time to say so
+
+  const std::string self_;
+  coord::consul::Texts members_;            // their nodes' keys, sorted
+  std::deque<coord::consul::Index> beats_;  // its last own
+};
+
+}  // namespace quorate::server::consul

@@ -1,0 +1,29 @@
+// Target: whom a check's definition calls, and with what. Called by probe.cc and sharing.cc. Thread rule: pure.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "coord/consul/records.h"
+#include "env/posix/host_port.h"
+#include "net/http_server.h"
+
+namespace quorate::server::consul {
+
+struct Target {
+  enum class Protocol { kTcp, kHttp, kGrpc };
+  Protocol protocol = Protocol::kTcp;
+  std::string title;  // that its output begins with; never a password
+  env::HostPort where = {};
+  bool tls = false;
+  net::HttpRequest request = {};
+  std::string grpc_service = {};
+};
+
+inline bool HasTarget(const coord::consul::Definition& definition) {
+  return !definition.http.empty() || !definition.tcp.empty() || !definition.grpc.empty();
+}
+// REQUIRES HasTarget.
+Result<Target> TargetOf(const coord::consul::Definition& definition);
+
+}  // namespace quorate::server::consul
