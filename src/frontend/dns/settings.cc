@@ -4,6 +4,7 @@
 
 #include "base/nearest.h"
 #include "base/quantities.h"
+#include "env/posix/text_file.h"
 #include "frontend/dns/message.h"
 #include "net/header_fields.h"
 
@@ -54,7 +55,7 @@ Status SetOne(const std::string& key, const std::string& value, Settings& settin
   if (key == "udp_bytes") return set(settings.udp_bytes, ParseBytesUpTo(value, kDatagramBytesMax));
   if (key == "rate") return set(settings.rate_bytes, ParseBytesUpTo(value, kRateBytesMax));
   if (key == "trusted") return set(settings.trusted, net::ParseNetworks(value));
-  if (key == "token_file") return set(settings.token_file, Result<std::string>(value));
+  if (key == "token_file") return set(settings.token, env::ReadTokenFile(value));
   if (key == "recursors") return Status::InvalidArgument("other names are not resolved here: put a resolver in front");
   const std::string meant(Nearest(key, {"domain", "alt_domain", "node_ttl", "negative_ttl", "service_ttl",
                                         "only_passing", "udp_bytes", "rate", "trusted", "token_file"}));

@@ -20,12 +20,12 @@ struct Settings {
   std::uint64_t udp_bytes = 8192;
   std::uint64_t rate_bytes = 64 * 1024;  // a second: see amplification.h
   std::vector<net::IpNetwork> trusted = *net::ParseNetworks("127.0.0.0/8,::1");
-  std::string token_file;
+  std::string token;  // whose rights DNS has; empty: the default one
 
   std::uint32_t ServiceTtl(std::string_view lower_case_name) const;
 };
 
-// "KEY=VALUE,KEY=VALUE"; what has no "=" goes on with the value before it. INVALID_ARGUMENT says what is wrong.
+// "KEY=VALUE,KEY=VALUE"; the value of `trusted` may have commas. INVALID_ARGUMENT says what is wrong.
 Result<Settings> ParseSettings(std::string_view list);
 
 }  // namespace quorate::frontend::dns

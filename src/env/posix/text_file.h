@@ -1,0 +1,26 @@
+// Small files that people write, as base/text.h reads them. A failure begins with the path. Thread rule: blocks.
+#pragma once
+
+#include <string>
+
+#include "base/quantities.h"
+#include "base/text.h"
+#include "env/posix/pem_file.h"
+
+namespace quorate::env {
+
+inline Result<std::string> ReadTextFile(const std::string& path) {
+  const Result<std::string> bytes = ReadWholeFile(path);
+  return bytes.ok() ? PlainText(*bytes, path) : Status::InvalidArgument(path + " " + bytes.status().message());
+}
+
+// One word, with any blanks around it.
+inline Result<std::string> ReadTokenFile(const std::string& path) {
+  const Result<std::string> text = ReadTextFile(path);
+  RETURN_IF_ERROR(text.status());
+  std::string token(Trim(*text));
+  if (!token.empty() && token.find_first_of(" \t\r\n") == std::string::npos) return token;
+  return Status::InvalidArgument(path + " must hold the secret of a token, and nothing else");
+}
+
+}  // namespace quorate::env

@@ -1,0 +1,42 @@
+#include "server/consul/dns/port.h"
+
+#include <utility>
+
+#include "base/log.h"
+#include "server/metrics/exposition.h"
+
+namespace quorate::server::consul {
+
+DnsPort::DnsPort(const Port::Surroundings& around, const frontend::consul::Options& options,
+                 frontend::consul::Authority& authority, const frontend::dns::Settings& settings)
+    : reactor_(around.reactor),
+      directory_(around.host, authority, {options.datacenter, options.node, settings.token, settings.only_passing}),
+      responder_(settings, directory_, around.random.Next()) {}
+
+Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
+  const Result<std::uint16_t> port = streams_.emplace_back(reactor_, responder_, connections_max).Listen(address);
+  RETURN_IF_ERROR(port.status());
+  address.port = *port;
+  RETURN_IF_ERROR(datagrams_.emplace_back(reactor_, responder_).Listen(address));
+  LogInfo("serving DNS on " + address.ToString());
+  return Status::Ok();
+}
+
+std::string DnsPort::Metrics() const {
+  using enum frontend::dns::Code;
+  auto [answers, truncated, limited] = responder_.counters();
+  Exposition page;
+  page.Counters("quorate_dns_answers_total", "DNS questions that were answered.", "code",
+                {{"NOERROR", answers[kNoError]},
+                 {"FORMERR", answers[kFormatError]},
+                 {"SERVFAIL", answers[kServerFailure]},
+                 {"NXDOMAIN", answers[kNoSuchName]},
+                 {"NOTIMP", answers[kNotImplemented]},
+                 {"REFUSED", answers[kRefused]},
+                 {"BADVERS", answers[kBadVersion]}});
+  page.Counter("quorate_dns_truncated_total", "Answers that had no room for all records.", truncated);
+  page.Counter("quorate_dns_limited_total", "Questions over the rate, whose senders were told to use TCP.", limited);
+  return page.Take();
+}
+
+}  // namespace quorate::server::consul

@@ -1,0 +1,33 @@
+// DnsPort: DNS for one group on one member, over UDP and TCP on each of its addresses.
+//
+// Made by Port. Thread rule: the home reactor's thread. It may be destroyed at any time before what it was given.
+#pragma once
+
+#include <list>
+#include <string>
+
+#include "frontend/dns/responder.h"
+#include "server/consul/dns/catalog.h"
+#include "server/consul/dns/datagrams.h"
+#include "server/consul/dns/streams.h"
+#include "server/consul/port.h"
+
+namespace quorate::server::consul {
+
+class DnsPort {
+ public:
+  DnsPort(const Port::Surroundings& around, const frontend::consul::Options& options,
+          frontend::consul::Authority& authority, const frontend::dns::Settings& settings);
+
+  Status Listen(HostPort address, std::size_t connections_max);  // one more with each call
+  std::string Metrics() const;
+
+ private:
+  net::Reactor& reactor_;
+  CatalogDirectory directory_;
+  frontend::dns::Responder responder_;
+  std::list<Streams> streams_;
+  std::list<Datagrams> datagrams_;
+};
+
+}  // namespace quorate::server::consul
