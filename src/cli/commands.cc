@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "cli/consul/commands.h"
 #include "cli/flag_kinds.h"
 #include "cli/kubernetes/command.h"
 #include "cli/space/space_command.h"
@@ -13,6 +14,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddServe(app, action);
   AddLocal(app, action);
   AddKubernetes(app, action);
+  consul::AddAgent(app, action);
   AddKv(app, action, tail);
   AddShortKv(app, action, tail);
   AddLease(app, action);
@@ -34,6 +36,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddCheck(app, action);
   AddImport(app, action);
   zookeeper::AddImport(*app.get_subcommand("import"), action);
+  consul::AddImport(*app.get_subcommand("import"), action);
   AddMirror(app, action);
   AddDtx(app, action);
   zookeeper::AddZnode(app, action);

@@ -34,6 +34,7 @@ constexpr Kind kKinds[] = {
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
      "--space --from-space --dest-space "
      "--from-cacert --from-cert --from-key --from-user --from-password --new-user-password --config --consistency "
+     "--node --node-meta --advertise --config-dir --token-file --from-token-file --default-token-file "
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "

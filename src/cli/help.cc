@@ -22,7 +22,7 @@ struct CommandGroup {
 };
 // What is in none stands under "More".
 constexpr CommandGroup kCommandGroups[] = {
-    {"Servers", " serve local kubernetes upgrade recover "},
+    {"Servers", " serve local agent kubernetes upgrade recover "},
     {"Keys", " get put del txn watch compact kv dtx znode "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},

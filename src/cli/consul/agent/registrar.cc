@@ -1,0 +1,84 @@
+#include "cli/consul/agent/registrar.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "cli/output.h"
+#include "frontend/consul/parse.h"
+#include "server/consul/checks/target.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+std::vector<std::string> NamesInMemory(const Defined& defined) {
+  std::vector<std::string> names{defined.kind + "/" + defined.id};
+  for (const coord::consul::Check& check : defined.checks) names.push_back("check/" + check.id);
+  return names;
+}
+
+}  // namespace
+
+Status Registrar::Apply(const std::vector<Defined>& files) {
+  // Noted first: what a crash leaves registered is still known to be a file's.
+  std::map<std::string, std::string> gone = memory_.from_files;
+  for (const Defined& defined : files) {
+    for (const std::string& name : NamesInMemory(defined)) {
+      gone.erase(name);
+      memory_.from_files[name] = defined.token;
+    }
+  }
+  RETURN_IF_ERROR(memory_.Save());
+  Status failure;
+  const auto unreachable = [&failure](const Status& step) {
+    if (!step.ok()) failure = step;
+    return step.code() == StatusCode::kUnavailable;
+  };
+  for (const auto& one : gone) {
+    if (unreachable(Withdraw(one.first))) return failure;
+  }
+  for (const Defined& defined : files) {
+    if (unreachable(Register(defined))) return failure;
+  }
+  return failure;
+}
+
+Status Registrar::Register(const Defined& defined) {
+  const Status taken =
+      BodyOf(servers_.Await(servers_.Put("agent/" + defined.kind + "/register", defined.body, defined.token))).status();
+  if (taken.ok()) return checks_.Register(defined, false);
+  return {taken.code(), Printable(defined.file + ": " + defined.kind + " " + defined.id) + ": " + taken.message()};
+}
+
+Status Registrar::Withdraw(const std::string& name) {
+  const std::string kind = name.substr(0, name.find('/')), id = name.substr(name.find('/') + 1);
+  const Question question =
+      servers_.Put("agent/" + kind + "/deregister/" + net::EscapePath(id), "", memory_.from_files[name]);
+  const Status done = BodyOf(servers_.Await(question)).status();
+  if (!done.ok() && done.message().find("Unknown " + kind) == std::string::npos) {
+    return {done.code(), Printable(name) + " cannot be deregistered: " + done.message()};
+  }
+  memory_.from_files.erase(name);
+  return checks_.Deregister(kind, id);
+}
+
+Status Registrar::Adopt(const std::vector<Defined>& inherited) {
+  const Result<std::string> listed = BodyOf(servers_.Await(servers_.Get("agent/checks")));
+  RETURN_IF_ERROR(listed.status());
+  frontend::consul::Input input(*listed);
+  for (const auto& [id, json] : input.root().Members()) {
+    const coord::consul::Check check = frontend::consul::ParseCheck(json);
+    if (memory_.checks.contains(coord::consul::Lower(id)) || memory_.from_files.contains("check/" + id)) continue;
+    if (server::consul::HasTarget(check.definition)) continue;  // the servers' own
+    if (const auto defined = std::ranges::find(inherited, id, &Defined::id); defined != inherited.end()) {
+      RETURN_IF_ERROR(Register(*defined));
+    } else if (check.type == "http" || check.type == "tcp" || check.type == "grpc" || check.type == "script" ||
+               check.type == "docker") {
+      const std::string why = "The agent has no definition of this check: register it again";
+      const Status told = BodyOf(servers_.Await(ReportOf(servers_, id, {coord::consul::kCritical, why}))).status();
+      LogWarn("check " + Printable(id) + ": " + why + (told.ok() ? "" : ". It keeps its status: " + told.message()));
+    }
+  }
+  return Status::Ok();
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,35 @@
+// Rows: records of any kind by kind and key, as an import compares them. Thread rule: plain values.
+#pragma once
+
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coord/consul/records.h"
+
+namespace quorate::cli::consul {
+
+using RowKey = std::pair<coord::consul::RecordKind, std::string>;
+using Rows = std::map<RowKey, coord::consul::Packed>;
+
+template <class Record>
+RowKey RowKeyOf(const Record& record) {
+  return {Record::kKind, KeyOf(record)};
+}
+
+template <class Record>
+void AddRow(const Record& record, Rows* rows) {
+  (*rows)[RowKeyOf(record)] = Pack(record);
+}
+
+template <class Record>
+std::vector<Record> RecordsIn(const Rows& rows) {
+  std::vector<Record> records;
+  for (auto at = rows.lower_bound({Record::kKind, ""}); at != rows.end() && at->first.first == Record::kKind; ++at) {
+    records.push_back(*coord::consul::Unpack<Record>(at->second));
+  }
+  return records;
+}
+
+}  // namespace quorate::cli::consul
