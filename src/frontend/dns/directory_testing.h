@@ -1,0 +1,48 @@
+// A directory that tests and the fuzz target fill by hand, and questions to ask of it.
+#pragma once
+
+#include "frontend/dns/directory.h"
+#include "frontend/dns/message.h"
+
+namespace quorate::frontend::dns {
+
+struct FakeDirectory final : Directory {
+  std::uint64_t version() override { return changes; }
+  bool complete() const override { return caught_up; }
+  std::string datacenter() const override { return "dc1"; }
+  std::optional<Host> FindHost(std::string_view name) override {
+    const std::vector<Instance> named_so = FindService(name, "");
+    return named_so.empty() ? std::nullopt : std::optional(named_so.front().host);
+  }
+  std::vector<Instance> FindService(std::string_view name, std::string_view) override {
+    const auto found = services.find(name);
+    return found == services.end() ? std::vector<Instance>() : found->second;
+  }
+  std::optional<Selection> RunQuery(std::string_view name) override { return Selection{"", FindService(name, ""), 5, "_ip"}; }
+  std::optional<AddressOwner> FindOwner(const net::IpAddress& address) override { return AddressOwner{address.ToString()}; }
+
+  void Add(const std::string& service, int count) {
+    for (int i = 0; i < count; ++i) {
+      const std::string address = "10.0." + std::to_string(i / 256) + "." + std::to_string(i % 256);
+      services[service].push_back({{"n" + std::to_string(i), address, {{"rack", address}}}, i % 2 == 0 ? "" : address, 80});
+    }
+    ++changes;
+  }
+
+  std::map<std::string, std::vector<Instance>, std::less<>> services;
+  std::uint64_t changes = 1;
+  bool caught_up = true;
+};
+
+inline std::string MakeQuestion(std::string_view name, Type type, int edns_bytes = 0) {
+  std::string bytes;
+  for (const int word : {7, 0, 1, 0, 0, edns_bytes == 0 ? 0 : 1}) Append16(word, &bytes);
+  bytes += *EncodeName(name);
+  for (const int word : {static_cast<int>(type), 1}) Append16(word, &bytes);
+  if (edns_bytes == 0) return bytes;
+  bytes += '\0';
+  for (const int word : {static_cast<int>(Type::kOpt), edns_bytes, 0, 0, 0}) Append16(word, &bytes);
+  return bytes;
+}
+
+}  // namespace quorate::frontend::dns

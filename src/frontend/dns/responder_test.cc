@@ -1,0 +1,70 @@
+// What takes forged addresses, or a clock that stands still. tests/consul/dns_test.py has the rest.
+#include "frontend/dns/responder.h"
+
+#include <gtest/gtest.h>
+
+#include "base/quantities.h"
+#include "frontend/dns/directory_testing.h"
+
+namespace quorate::frontend::dns {
+namespace {
+
+class ResponderTest : public ::testing::Test {
+ protected:
+  ResponderTest() { directory_.Add("web", 300); }
+
+  // How many bytes more come back than were sent.
+  std::size_t Gain(const std::string& from, int questions = 1) {
+    std::size_t gain = 0;
+    for (int i = 0; i < questions; ++i) {
+      responder_.AnswerDatagram(question_, *net::IpAddress::Parse(from), now_ns_, &answer_);
+      gain += answer_.size() - question_.size();
+    }
+    return gain;
+  }
+  Code CodeOf(std::string_view name) {
+    responder_.AnswerOnStream(MakeQuestion(name, Type::kA), {}, &answer_);
+    return static_cast<Code>(answer_[3] & 15);
+  }
+
+  Settings settings_;
+  FakeDirectory directory_;
+  Responder responder_{settings_, directory_, 1};
+  const std::string question_ = MakeQuestion("web.service.consul", Type::kSrv, 65'535);
+  std::string answer_;
+  std::uint64_t now_ns_ = 1000 * kNsPerSecond;
+};
+
+TEST_F(ResponderTest, ANetworkGetsItsRateHoweverOftenItIsAskedFor) {
+  std::size_t gain = 0;
+  for (int host = 0; host < 200; ++host, now_ns_ += kNsPerSecond / 20) gain += Gain("192.0.2." + std::to_string(host), 50);
+  EXPECT_NEAR(gain, 11 * settings_.rate_bytes, settings_.udp_bytes);  // ten seconds, and one of credit
+}
+
+TEST_F(ResponderTest, OthersAndTcpAreServedMeanwhile) {
+  Gain("2001:db8::1", 100);
+  EXPECT_EQ(Gain("2001:db8:0:ff::2"), 0U);
+  EXPECT_NE(answer_[2] & 2, 0) << "not truncated";
+  EXPECT_GT(Gain("2001:db8:0:100::1"), 0U);
+  responder_.AnswerOnStream(question_, *net::IpAddress::Parse("2001:db8::1"), &answer_);
+  EXPECT_EQ(Read16(answer_.substr(6)), 300);
+}
+
+TEST_F(ResponderTest, AllNetworksTogetherAreBoundedButNotTheTrusted) {
+  std::size_t gain = 0;
+  for (int i = 0; i < 10'000; ++i) gain += Gain("10." + std::to_string(i / 256) + "." + std::to_string(i % 256) + ".1");
+  EXPECT_NEAR(gain, Amplification::kNetworksAtFullRate * settings_.rate_bytes, settings_.udp_bytes);
+  EXPECT_GT(Gain("127.0.0.1", 100), 10 * settings_.rate_bytes);
+}
+
+TEST_F(ResponderTest, AMemberThatHasNotCaughtUpDeniesNoName) {
+  directory_.caught_up = false;
+  EXPECT_EQ(CodeOf("web.service.consul"), Code::kNoError);
+  EXPECT_EQ(CodeOf("db.service.consul"), Code::kServerFailure);
+  directory_.caught_up = true;
+  ++directory_.changes;
+  EXPECT_EQ(CodeOf("db.service.consul"), Code::kNoSuchName);
+}
+
+}  // namespace
+}  // namespace quorate::frontend::dns

@@ -1,0 +1,33 @@
+// What a server that is being checked answers over HTTP/1.1: it means the same however it is split.
+#include "fuzz/target.h"
+#include "net/h1_response_parser.h"
+
+namespace quorate::fuzz {
+namespace {
+
+constexpr std::size_t kBodyBytes = 16;
+
+std::string Meaning(std::string_view input, std::size_t piece) {
+  net::H1ResponseParser parser(false, kBodyBytes);
+  for (std::size_t at = 0; at < input.size(); at += piece) {
+    if (!parser.Take(input.substr(at, piece)).ok()) return "refused";
+  }
+  parser.TakeEnd();
+  const net::HttpReply& reply = parser.reply();
+  CHECK(reply.body.size() <= kBodyBytes);
+  for (const auto& [name, value] : reply.headers) CHECK((name + value).find_first_of("\r\n") == std::string::npos);
+  return reply.status_text + (reply.whole ? " whole " : " cut ") + reply.body;
+}
+
+}  // namespace
+
+std::vector<std::string> Seeds() {
+  return {"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nwell", "HTTP/1.0 503\nServer: a\n b\n\nuntil the connection ends",
+          "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 429 Slow\r\nTransfer-Encoding: chunked\r\n\r\n2;x\r\nab\r\n0\r\nA: b\r\n\r\n"};
+}
+
+void Run(std::string_view input) {
+  CHECK(Meaning(input, 1) == Meaning(input, input.size()));
+}
+
+}  // namespace quorate::fuzz
