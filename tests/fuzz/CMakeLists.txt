@@ -11,7 +11,7 @@ set(decoders
     base/base64.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/utf8.cc frontend/json/writer.cc
     net/grpc.cc net/h1_exchange.cc net/h1_parser.cc net/h1_server_session.cc net/header_fields.cc net/h2_exchange.cc net/h2_server_session.cc net/h2_transport.cc
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/websocket.cc
-    net/websocket_exchange.cc
+    net/websocket_exchange.cc net/h1_response_parser.cc net/ip_address.cc base/nearest.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
     server/membership/join_codec.cc server/etcd_file/buckets.cc server/etcd_file/log.cc server/etcd_file/log_records.cc server/etcd_file/pages.cc
     server/etcd_file/plan.cc server/etcd_file/reader.cc server/etcd_file/requests.cc server/etcd_file/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
@@ -54,6 +54,7 @@ fuzz_rest_of(consensus consensus consensus/quorum consensus/raft consensus/paxos
 fuzz_rest_of(replica wal replica)
 fuzz_rest_of(coord coord coord/* store store/engine_memory)
 fuzz_rest_of(frontend frontend/etcd frontend/etcd/* dtx txn)
+fuzz_rest_of(dns frontend/dns)
 fuzz_rest_of(host host members)
 fuzz_rest_of(zookeeper frontend/zookeeper)
 find_library(CRYPT_STATIC libcrypt.a REQUIRED)
@@ -65,7 +66,7 @@ file(GLOB targets CONFIGURE_DEPENDS *_fuzz.cc)
 foreach(target ${targets})
   get_filename_component(name ${target} NAME_WE)
   add_executable(${name} ${target})
-  if(name MATCHES "^(gateway|grpc|http2|jute|member)_")
+  if(name MATCHES "^(dns|gateway|grpc|http2|jute|member)_")
     target_link_libraries(${name} PRIVATE $<LINK_GROUP:RESCAN,fuzz_rest,fuzz_decoders>)
   else()
     target_link_libraries(${name} PRIVATE fuzz_decoders)
