@@ -1,0 +1,195 @@
+#!/usr/bin/env python3
+"""The checks that members run, against servers of the test's own on loopback. src/server/consul/checks/reach_test.cc judges other networks."""
+import concurrent.futures
+import os
+import signal
+import socket
+import ssl
+import unittest.mock
+
+import grpc
+from servers import Quorate, run, same, wait_for
+from certificates import openssl
+from discovery import LOOPBACK, Patient, becomes, checks_of, register
+
+
+def define(server, name, **how):
+    server.put("agent/check/register", {"Name": name, "Interval": "1s", "Timeout": "100s", **how}).good
+
+
+def expect(server, cases):
+    """Each is a definition, the status that it leads to, and words of its output."""
+    for number, (how, _, _) in enumerate(cases):
+        define(server, f"case{number}", **how)
+    return [becomes(server, server.name, f"case{number}", status, words) for number, (_, status, words) in enumerate(cases)]
+
+
+def http_and_tcp():
+    with Quorate(flags=LOOPBACK) as servers, Patient({"/busy": 429, "/broken": 503, "/moved": 302}) as web, socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        closed = "%s:%d" % deaf.getsockname()
+        post = {"HTTP": f"http://me:se%40cret@{web.address}/a b?c#d", "Method": "POST", "Body": "ping", "Header": {"X-A": ["1", "2"], "Host": ["h"]}}
+        outputs = expect(server := servers.members[0], [
+            (post, "passing", "HTTP POST"),
+            ({"HTTP": web.url}, "passing", f"HTTP GET {web.url}: 200 OK Output: call 1"),
+            ({"HTTP": f"http://localhost:{web.port}/busy"}, "warning", "429"),
+            ({"HTTP": f"{web.url}/broken"}, "critical", "503"),
+            ({"HTTP": f"{web.url}/moved"}, "critical", "302"),
+            ({"HTTP": f"http://{closed}/"}, "critical", "refused"),
+            ({"HTTP": f"{web.url}/forged", "Header": {"A": ["b\r\nC: d"]}}, "critical", "invalid header"),
+            ({"HTTP": web.address}, "critical", "begins with http://"),
+            ({"TCP": web.address}, "passing", f"TCP connect {web.address}: Success"),
+            ({"TCP": closed}, "critical", "refused"),
+            ({"TCP": "127.0.0.1"}, "critical", "no port")])
+        call = web.calls["/a%20b?c"][0]
+        same((call.body, call.headers.get_all("X-A"), call.headers["Host"], call.headers["Authorization"]), (b"ping", ["1", "2"], "h", "Basic bWU6c2VAY3JldA=="))
+        assert "cret" not in outputs[0] and not web.calls["/elsewhere"] and not web.calls["/forged"]
+        index = checks_of(server, "n1")["case1"]["ModifyIndex"]
+        web.wait_for_more("/", 1)
+        web.answers["/broken"] = 204
+        becomes(server, "n1", "case3", "passing")
+        same(checks_of(server, "n1")["case1"]["ModifyIndex"], index)  # although its body is another each time
+
+
+def tls_and_grpc():
+    def check(request, context):
+        return {b"": b"\x08\x01", b"tired": b"\x08\x02"}.get(request[2:]) or context.abort(grpc.StatusCode.NOT_FOUND, "unknown service")
+    with Quorate(flags=LOOPBACK, start=False) as servers:
+        certificate, key = servers.directory / "cert.pem", servers.directory / "key.pem"
+        openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=test",
+                "-addext", "subjectAltName=DNS:localhost", "-keyout", key, "-out", certificate)
+        with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=str(certificate)):
+            wait_for("its start", servers.members[0].start().healthy)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, key)
+        health = grpc.method_handlers_generic_handler("grpc.health.v1.Health", {"Check": grpc.unary_unary_rpc_method_handler(check)})
+        rpc = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [health])
+        plain = rpc.add_insecure_port("127.0.0.1:0")
+        secure = rpc.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(key.read_bytes(), certificate.read_bytes())]))
+        rpc.start()
+        with Patient(tls=tls) as web:
+            expect(servers.members[0], [
+                ({"HTTP": f"https://localhost:{web.port}"}, "passing", "200"),
+                ({"HTTP": f"https://{web.address}"}, "critical", "certificate"),
+                ({"HTTP": f"https://{web.address}", "TLSSkipVerify": True}, "passing", "200"),
+                ({"GRPC": f"127.0.0.1:{plain}"}, "passing", f"gRPC check 127.0.0.1:{plain}: success"),
+                ({"GRPC": f"127.0.0.1:{plain}/tired"}, "critical", "not SERVING"),
+                ({"GRPC": f"127.0.0.1:{plain}/other"}, "critical", "unknown service"),
+                ({"GRPC": f"localhost:{secure}", "GRPCUseTLS": True}, "passing", "success"),
+                ({"GRPC": web.address}, "critical", "connect")])
+        rpc.stop(0).wait()
+
+
+def servers_that_hang_or_never_end():
+    def endless(head, piece):
+        def answer(call):
+            call.wfile.write(head)
+            while piece:
+                call.wfile.write(piece * 1000)
+            call.rfile.read()
+        return answer
+    ok = b"HTTP/1.1 200 OK\r\n"
+    answers = {"/body": endless(ok + b"\r\n", b"\xff"), "/chunks": endless(ok + b"Transfer-Encoding: chunked\r\n\r\n", b"1\r\nx\r\n"),
+               "/headers": endless(ok, b"A: b\r\n"), "/continue": endless(b"", b"HTTP/1.1 100 Continue\r\n\r\n"),
+               "/stalls": endless(ok + b"\r\nso far", b""), "/other": endless(b"SSH-2.0\r\n", b"")}
+    with Quorate(flags=LOOPBACK) as servers, Patient(answers) as web, socket.create_server(("127.0.0.1", 0)) as silent:
+        server, mute = servers.members[0], "%s:%d" % silent.getsockname()
+        for number in range(20):
+            define(server, f"hangs{number}", **({"GRPC": mute} if number % 2 else {"HTTP": f"http://{mute}"}), Timeout="1h")
+        outputs = expect(server, [
+            ({"HTTP": f"{web.url}/body"}, "passing", "\ufffd"), ({"HTTP": f"{web.url}/chunks"}, "passing", "xxx"),
+            ({"HTTP": f"{web.url}/headers"}, "critical", "too long"), ({"HTTP": f"{web.url}/continue"}, "critical", "too long"),
+            ({"HTTP": f"{web.url}/stalls", "Timeout": "500ms"}, "passing", "so far"), ({"HTTP": f"{web.url}/other"}, "critical", "not HTTP"),
+            ({"HTTP": f"http://{mute}", "Timeout": "100ms"}, "critical", "in time"), ({"GRPC": mute, "Timeout": "100ms"}, "critical", "in time")])
+        assert max(map(len, outputs)) <= 4096
+        for number in range(10):
+            server.put(f"agent/check/deregister/hangs{number}").good
+        wait_for("their end", lambda: server.metric("quorate_consul_checks_run") == 18)
+        server.kill(signal.SIGTERM)
+        same(server.process.returncode, 0)
+
+
+def only_the_named_networks_are_called():
+    with Quorate(flags=["--check-networks", "0.0.0.0/0, 127.0.0.2"]) as servers, Patient() as barred, Patient(host="127.0.0.2") as named:
+        refused = [{"HTTP": f"http://{host}:{barred.port}"} for host in ("127.0.0.1", "localhost", "127.1", "[::ffff:127.0.0.1]", "127.0.0.2@127.0.0.1")]
+        refused += [{"TCP": barred.address}, {"GRPC": barred.address}]
+        expect(servers.members[0], [({"HTTP": named.url}, "passing", "200"), *((how, "critical", "not in --check-networks") for how in refused)])
+        assert not barred.calls
+
+
+def without_networks_nobody_is_called_and_aliases_follow():
+    def db_is(status):
+        register(server, "db", service={"Service": "pg"}, Check={"Name": "disk", "ServiceID": "pg", "Status": status, "Output": "full"})
+    with Quorate() as servers, Patient() as web:
+        server = servers.members[0]
+        register(server, "far", Check={"Name": "web", "Status": "warning", "Definition": {"HTTP": web.url, "Interval": "1s"}})
+        db_is("warning")
+        for name, how in (("service", {"AliasNode": "db", "AliasService": "pg"}), ("node", {"AliasNode": "db"}), ("own", {"AliasNode": "n1"})):
+            server.put("agent/check/register", {"Name": name, **how}).good
+        becomes(server, "n1", "service", "warning", 'Aliased check "disk" failing: full')
+        becomes(server, "n1", "node", "passing", "No checks found.")
+        becomes(server, "n1", "own", "passing")
+        db_is("passing")
+        becomes(server, "n1", "service", "passing", "All checks passing.")
+        server.put("catalog/deregister", {"Node": "db", "ServiceID": "pg"}).good
+        becomes(server, "n1", "service", "critical", "could not be found")
+        assert not web.calls and checks_of(server, "far")["web"]["Status"] == "warning" and "without --check-networks" in server.log_text()
+
+
+def failures_in_a_row_end_sessions_and_then_the_service():
+    with Quorate(settings={"check_deregister_interval_min": "1s"}, flags=LOOPBACK) as servers, Patient() as web:
+        server = servers.members[0]
+        check = {"HTTP": web.url, "Interval": "1s", "Status": "passing", "FailuresBeforeCritical": 3, "DeregisterCriticalServiceAfter": "1s"}
+        server.put("agent/service/register", {"Name": "web", "Check": check}).good
+        becomes(server, "n1", "service:web", "passing", "200")
+        session = server.put("session/create", {"Checks": ["service:web"]}).good["ID"]
+        web.answers["/"] = lambda _: 500 if len(web.calls["/"]) % 3 else 200
+        web.wait_for_more("/", 5)
+        assert server.get(f"session/info/{session}").good
+        web.answers["/"] = 500
+        wait_for("the service to go", lambda: not server.get("catalog/service/web").good and server.metric("quorate_consul_checks_run") == 0)
+        assert not server.get(f"session/info/{session}").good
+
+
+class Shared:
+    """Thirty checks in the catalogue."""
+
+    def __init__(self, server, web):
+        self.web, self.paths = web, [f"/{number}" for number in range(30)]
+        register(server, "far", Checks=[{"Name": path, "Definition": {"HTTP": web.url + path, "Interval": "1s"}} for path in self.paths])
+
+    def among(self, members, code, status):
+        self.web.answers = dict.fromkeys(self.paths, code)
+        wait_for("shares", lambda: all(shares := [member.metric("quorate_consul_checks_run") for member in members]) and sum(shares) == 30)
+        wait_for(f"all to be {status}", lambda: {check["Status"] for check in checks_of(members[0], "far").values()} == {status})
+
+
+def checks_are_shared_out_and_taken_over():
+    with Quorate(3, flags=LOOPBACK) as servers, Patient() as web:
+        *others, last = servers.leader_first()
+        checks = Shared(last, web)
+        checks.among(servers.members, 200, "passing")
+        define(last, "local", HTTP=web.url, Status="passing")
+        last.kill()
+        checks.among(others, 429, "warning")
+        becomes(others[0], last.name, "local", "critical", f"Only the member {last.name}")
+
+
+def a_frozen_leader_and_a_member_without_networks_have_no_share():
+    with Quorate(3, flags=LOOPBACK) as servers, Patient() as web:
+        leader, *others = servers.leader_first()
+        checks = Shared(leader, web)
+        checks.among(servers.members, 200, "passing")
+        with leader.frozen():
+            checks.among(others, 500, "critical")
+        checks.among(servers.members, 200, "passing")
+        leader.kill()
+        servers.flags = servers.flags[len(LOOPBACK):]
+        leader.start()
+        checks.among(others, 429, "warning")
+
+
+if __name__ == "__main__":
+    run([http_and_tcp, tls_and_grpc, servers_that_hang_or_never_end, only_the_named_networks_are_called,
+         without_networks_nobody_is_called_and_aliases_follow, checks_are_shared_out_and_taken_over],
+        slow=[failures_in_a_row_end_sessions_and_then_the_service, a_frozen_leader_and_a_member_without_networks_have_no_share])

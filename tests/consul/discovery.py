@@ -1,0 +1,151 @@
+"""What the tests of DNS, checks, the agent and the import share: entries of the catalogue, things to check, programs beside a datacenter."""
+import collections
+import contextlib
+import http.server
+import signal
+import subprocess
+import sys
+import threading
+
+import dns_wire
+from servers import PATIENCE_SECONDS, Server, cluster, wait_for
+
+LOOPBACK = ["--check-networks", "127.0.0.0/8"]
+
+
+def register(server, node, address="10.0.0.1", service=None, **more):
+    assert server.put("catalog/register", {"Node": node, "Address": address, "Service": service, **more}).good
+
+
+def register_many(server, name, count):
+    """Instances with addresses of their own, all on loopback, since load balancers are told of them."""
+    register(server, "many")
+    services = [{"ID": f"{name}{i}", "Service": name, "Address": f"127.1.{i // 250}.{i % 250 + 1}", "Port": 80} for i in range(count)]
+    for at in range(0, count, 64):
+        server.put("txn", [{"Service": {"Verb": "set", "Node": "many", "Service": service}} for service in services[at:at + 64]]).good
+    return sorted(service["Address"] for service in services)
+
+
+def port_of(address):
+    return int(address.rpartition(":")[2])
+
+
+def ask(server, *question, **how):
+    return dns_wire.ask(port_of(server.dns), *question, **how)
+
+
+def checks_of(server, node):
+    return {check["CheckID"]: check for check in server.get(f"health/node/{node}").good}
+
+
+def becomes(server, node, name, status, words=""):
+    """Waits until a check has that status, and those words in its output, which is returned."""
+    def look():
+        check = checks_of(server, node).get(name)
+        if not check or check["Status"] != status or words not in check["Output"]:
+            raise ValueError(check)
+        return check
+    return wait_for(f"{name} to be {status}", look)["Output"]
+
+
+class Patient(http.server.ThreadingHTTPServer):
+    """A web server to check. `answers` has a status for a path, or a function that is given the handler, and may return one."""
+    request_queue_size = 512
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.body = self.rfile.read(int(self.headers["Content-Length"] or 0))
+            calls = self.server.calls[self.path]
+            calls.append(self)
+            answer = self.server.answers.get(self.path, self.server.otherwise)
+            status = answer(self) if callable(answer) else answer
+            if status:
+                self.send_response(status)
+                self.send_header("Location", "/elsewhere")
+                self.end_headers()
+                self.wfile.write(f"call {len(calls)}".encode())
+
+        do_POST = do_GET
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self, answers=(), host="127.0.0.1", tls=None, otherwise=200):
+        super().__init__((host, 0), self.Handler)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.answers, self.otherwise, self.calls = dict(answers), otherwise, collections.defaultdict(list)
+        self.port = self.server_address[1]
+        self.address = f"{host}:{self.port}"
+        self.url = f"http://{self.address}"
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def server_bind(self):
+        """Without asking the system for the address's name."""
+        http.server.socketserver.TCPServer.server_bind(self)
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def handle_error(self, *_):
+        """Probes hang up when they have seen enough."""
+
+    def wait_for_more(self, path, count):
+        enough = len(self.calls[path]) + count
+        wait_for(f"calls of {path}", lambda: len(self.calls[path]) >= enough)
+
+
+@contextlib.contextmanager
+def running(command, log):
+    with open(log, "ab") as file, subprocess.Popen(command, stdout=file, stderr=file, cwd=log.parent) as process:
+        try:
+            yield process
+        except BaseException:
+            print(f"---- the end of {log.name}", *log.read_text(errors="replace").splitlines()[-15:], sep="\n", file=sys.stderr)
+            raise
+        finally:
+            process.kill()
+
+
+def quorate(*words):
+    return subprocess.run([cluster.QUORATE, *words], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+
+
+def addresses(servers):
+    return ",".join(member.address for member in servers.members)
+
+
+def token_file(servers, secret):
+    file = servers.directory / f"token-{secret[:8]}"
+    file.write_text(secret + "\r\n")
+    return file
+
+
+def make_token(server, name, rules):
+    server.put("acl/policy", {"Name": name, "Rules": rules}).good
+    return server.put("acl/token", {"Policies": [{"Name": name}]}).good["SecretID"]
+
+
+class Agent(Server):
+    """`quorate agent`, running within `with`, which may be entered again. It is called as a server is."""
+
+    def __init__(self, servers, *flags, name="host"):
+        super().__init__(servers, 0)
+        self.name, self.data_dir, self.log = name, servers.directory / name, servers.directory / f"{name}.log"
+        self.words = ["agent", "--servers", addresses(servers), "--listen", self.address, "--node", name, "--data-dir", self.data_dir,
+                      "--ttl", "10m", *flags]
+
+    def __enter__(self):
+        with contextlib.ExitStack() as stack:
+            self.process = stack.enter_context(running([cluster.QUORATE, *self.words], self.log))
+            wait_for("the agent", self.healthy)
+            self.stack = stack.pop_all()
+        return self
+
+    def __exit__(self, *failure):
+        return self.stack.__exit__(*failure)
+
+    def stop(self):
+        self.kill(signal.SIGTERM)
+        assert self.process.returncode == 0, self.process.returncode

@@ -1,0 +1,216 @@
+#!/usr/bin/env python3
+"""DNS from outside: beside Consul's answers, where it is to be better, and under bad input."""
+import contextlib
+import ipaddress
+import random
+import socket
+
+from servers import Consul, Quorate, free_ports, needs_consul, run, same, wait_for
+from discovery import ask, make_token, port_of, quorate, register, register_many, token_file
+from dns_wire import Reply, datagrams, framed, question, read_framed
+
+SERVICES = """web.service WeB.SERVICE.Dc1 primary.web.service PRIMARY.web.service.dc1 v1.2.web.service other.web.service a.primary.web.service
+              _web._tcp.service _web._primary.service.dc1 _web._udp.service six.service outside.service same.service sick.service
+              lost.service nobody.service web.service.dc2 web.service.a.b web.nonsense best.query by-web.query.dc1 by-sick.query none.query"""
+OTHERS = """A:One.node A:one.node.DC1 AAAA:three.node ANY:one.node TXT:one.node A:four.example.node A:nobody.node A:inside.service
+            SRV:inside.service SRV:_web._tcp SRV:_web._primary.dc1 A:0a010002.addr.dc1 AAAA:fd000000000000000000000000000004.addr NS:"""
+
+
+def fill(server):
+    web = {"Service": "Web", "Port": 80, "Weights": {"Passing": 5, "Warning": 2}}
+    register(server, "One", "10.0.0.1", web | {"Tags": ["Primary", "v1.2"]}, NodeMeta={"rack": "a =`1", "rfc1035-x": "raw"})
+    register(server, "two", "10.0.0.2", web | {"Address": "10.1.0.2"}, Check={"Name": "w", "ServiceID": "Web", "Status": "warning"})
+    register(server, "two", "10.0.0.2", web | {"ID": "again", "Address": "10.1.0.2", "Port": 81})
+    register(server, "two", "10.0.0.2", {"Service": "inside", "Address": "one.node.consul"})
+    register(server, "two", "10.0.0.2", {"Service": "same", "Address": "10.0.0.2"})
+    register(server, "two", "10.0.0.2", {"Service": "sick"}, Check={"Name": "c", "ServiceID": "sick", "Status": "critical"})
+    register(server, "three", "fd00::3", {"Service": "six", "Address": "fd00::4"})
+    register(server, "four.example", "db.example", {"Service": "outside", "Port": 5432})
+    register(server, "five", "10.0.0.5", {"Service": "lost"}, Check={"Name": "node", "Status": "critical"})
+    server.call("POST", "query", {"Name": "best", "Service": {"Service": "web", "OnlyPassing": True}, "DNS": {"TTL": "9s"}}).good
+    server.call("POST", "query", {"Name": "by-", "Template": {"Type": "name_prefix_match"}, "Service": {"Service": "${name.suffix}"}}).good
+
+
+def essence(reply):
+    """Consul repeats additional records, and adds the nodes' metadata to them."""
+    return reply.code, sorted(reply.answer), reply.authority, {record for record in reply.additional if record.type != "TXT"}
+
+
+@needs_consul
+def answers_are_consuls():
+    questions = [(f"{name}.consul", kind) for name in SERVICES.split() for kind in ("A", "AAAA", "SRV", "ANY", "MX")]
+    questions += [(f"{name}.consul", kind) for kind, name in (word.split(":") for word in OTHERS.split())] + [("elsewhere.example", "A")]
+    questions += [(ipaddress.ip_address(address).reverse_pointer, "PTR") for address in ("10.0.0.1", "10.0.0.2", "10.1.0.2", "fd00::3")]
+    with Quorate(dns=True) as ours, Consul(dns=True) as theirs:
+        both = ours.members + theirs.members
+        for server in both:
+            fill(server)
+        for asked in questions:
+            for how in ({}, {"edns": 1232}, {"tcp": True}):
+                same(*((asked, essence(ask(server, *asked, **how))) for server in both))
+
+
+def what_is_not_there_is_denied_as_resolvers_expect():
+    with Quorate(dns=True, flags=["--dns", "negative_ttl=7s"]) as servers:
+        fill(server := servers.members[0])
+        no_data = """AAAA:web.service SOA:web.service NS:web.service AAAA:one.node SRV:one.node TXT:two.node AAAA:0a000001.addr A: A:dc1
+                     A:service A:service.dc1 A:_tcp.service A:node A:addr.dc1 A:query"""
+        for code, words in (("NOERROR", no_data), ("NXDOMAIN", "A:sick.service SOA:nobody.service A:zz.addr A:0a00.addr A:dc2")):
+            for kind, name in (word.split(":") for word in words.split()):
+                reply = ask(server, f"{name}.consul", kind)
+                same((name, reply.code, reply.answer, [record[:3] for record in reply.authority]), (name, code, [], [("consul.", "SOA", 7)]))
+        same(ask(server, "consul", "SOA").data, ["ns.consul. hostmaster.consul. 3600 600 86400 7"])
+        same(ask(server, "ns.consul").data, ["127.0.0.1"])
+        same(ask(server, "9.9.9.10.in-addr.arpa", "PTR").code, "NXDOMAIN")
+        same(ask(server, "web.service.consul", "TXT").data, ["rack=a =``1", "raw"])
+        register(server, "x" * 70, "10.0.0.7", {"Service": "long"})
+        same(ask(server, "long.service.consul", "SRV").data, ["1 1 0 0a000007.addr.dc1.consul."])
+        register(server, "ring", "ring.node.consul")
+        same(ask(server, "ring.node.consul").code, "SERVFAIL")
+
+
+def settings_count():
+    settings = "domain=SD.Example.,alt_domain=consul,node_ttl=1m,service_ttl=3,service_ttl.s*=4s,service_ttl.six=5s"
+    with Quorate(dns=True, flags=["--dns", settings, "--dns", "only_passing=true"]) as servers:
+        fill(server := servers.members[0])
+        for name, ttl in (("one.node", 60), ("web.service", 3), ("same.service", 4), ("six.service", 5), ("best.query", 9), ("by-six.query", 5)):
+            same(ask(server, f"{name}.sd.example", "ANY").answer[0].ttl, ttl)
+        for domain in ("sd.example.", "consul."):
+            same(ask(server, f"web.service.{domain}", "SRV").data, [f"1 5 80 One.node.dc1.{domain}", f"1 5 81 0a010002.addr.dc1.{domain}"])
+        for flag, wrong, words in (("--dns", "node_tll=1s", "did you mean node_ttl"), ("--dns", "trusted=::1,10/8", '"10/8" is no network'),
+                                   ("--dns", "domain=a..b", "no domain"), ("--check-networks", "10.0.0.0/33", "no network")):
+            done = quorate("serve", "--data-dir", server.data_dir, "--listen-etcd", server.etcd, "--listen-dns", server.dns, flag, wrong)
+            assert done.returncode == 2 and flag in done.stderr and words in done.stderr, done
+
+
+def ask_from(server, source, *asked, **how):
+    with datagrams(port_of(server.dns), source) as link:
+        link.send(question(*asked, **how))
+        return Reply(link.recv(65535))
+
+
+def large_answers_are_cut_to_steady_parts():
+    with Quorate(dns=True) as servers:
+        everybody = register_many(server := servers.members[0], "big", 300)
+        same(ask(server, "big.service.consul", edns=8192).data, everybody)
+        for edns, limit in ((None, 512), (100, 512), (1232, 1232), (65535, 8192)):
+            replies = [ask(server, "big.service.consul", "SRV", edns=edns) for _ in range(10)]
+            assert all(reply.truncated and limit - 44 < len(reply.bytes) <= limit and len(reply.additional) < 3 for reply in replies)
+            assert len({tuple(reply.data) for reply in replies}) == 1 < len({tuple(reply.answer) for reply in replies})
+        assert len({address for host in range(1, 60) for address in ask_from(server, f"127.0.0.{host}", "big.service.consul").data}) > 250
+        before = set(ask(server, "big.service.consul").data)
+        register_many(server, "big", 301)
+        assert len(before - set(ask(server, "big.service.consul").data)) <= 1
+        register_many(server, "big", 600)
+        whole = ask(server, "big.service.consul", "SRV", tcp=True)
+        same(sorted(data.split()[3] for data in whole.data), sorted({record.name for record in whole.additional}))
+        same(len(whole.answer), 600)
+        register_many(server, "big", 1600)
+        cut = ask(server, "big.service.consul", "SRV", tcp=True)
+        assert cut.code == "NOERROR" and not cut.truncated and 1450 < len(cut.answer) < 1600
+
+
+def a_query_puts_the_askers_own_host_first():
+    with Quorate(dns=True) as servers:
+        server = servers.members[0]
+        for host in range(1, 40):
+            register(server, f"h{host}", f"127.0.0.{host}", {"Service": "cache"})
+        server.call("POST", "query", {"Name": "close", "Service": {"Service": "cache", "Near": "_ip"}}).good
+        for host in range(1, 40):
+            same(ask_from(server, f"127.0.0.{host}", "_close._tcp.query.consul").answer[0].data, f"127.0.0.{host}")
+
+
+def every_member_answers_the_same_and_goes_on_without_a_quorum():
+    with Quorate(3, dns=True) as servers:
+        register_many(servers.members[0], "big", 100)
+        for member in servers.members:
+            wait_for("all instances", lambda: len(ask(member, "big.service.consul", tcp=True).answer) == 100)
+        part, = {tuple(ask(member, "big.service.consul").data) for member in servers.members}
+        *others, last = servers.leader_first()
+        for member in others:
+            member.kill()
+        same(tuple(ask(last, "big.service.consul").data), part)
+
+
+def only_what_its_token_may_read():
+    with Quorate(dns=True, acl="deny") as servers:
+        fill(server := servers.members[0])
+        token = make_token(server, "dns", 'node "One" { policy = "read" } service_prefix "" { policy = "read" }')
+        server.call("POST", "query", {"Name": "open", "Token": token, "Service": {"Service": "web"}}).good
+        names = ["web.service.consul", "best.query.consul", "one.node.consul", "1.0.0.10.in-addr.arpa"]
+        same({ask(server, name, "ANY").code for name in names}, {"NXDOMAIN"})
+        same(ask(server, "open.query.consul").data, ["10.0.0.1"])
+        server.kill()
+        wait_for("its return", server.start("--dns", f"token_file={token_file(servers, token)}").healthy)
+        same([ask(server, name).data for name in names[:3]], [["10.0.0.1"]] * 3)
+        server.delete("acl/token/" + server.get("acl/token/self", token=token).good["AccessorID"]).good
+        same(ask(server, names[0]).code, "NXDOMAIN")
+
+
+def strangers_are_sent_to_tcp_beyond_their_rate():
+    with Quorate(dns=True, flags=["--dns", "rate=512,trusted=127.0.9.0/24"]) as servers:
+        register_many(server := servers.members[0], "big", 200)
+        asked = ("big.service.consul", "SRV", 8192)
+        short = next(reply for reply in (ask_from(server, f"127.0.0.{host}", *asked) for host in range(1, 250)) if not reply.answer)
+        assert short.truncated and len(short.bytes) == len(question(*asked))
+        same(len(ask(server, "big.service.consul", tcp=True).answer), 200)
+        assert all(ask_from(server, "127.0.9.1", *asked).answer for _ in range(20))
+        same(server.metric("quorate_dns_limited_total"), 1)
+
+
+def an_answer_comes_from_the_address_that_was_asked():
+    port, = free_ports(1)
+    with Quorate(flags=["--listen-dns", f"0.0.0.0:{port}"]), datagrams(port) as link:
+        link.connect(("127.0.0.77", port))
+        link.send(question("n1.node.consul"))
+        same(Reply(link.recv(512)).data, ["127.0.0.1"])
+
+
+def bad_datagrams():
+    good, with_edns = question("n1.node.consul"), question("n1.node.consul", edns=512)
+    with Quorate(dns=True) as servers, datagrams(port_of(servers.members[0].dns)) as link:
+        for unanswered in (b"", good[:11], question("n1.node.consul", flags=0x8000)):
+            link.send(unanswered)
+        for message, code in ((good[:12], "FORMERR"), (good[:-1], "FORMERR"), (good[:12] + b"\xc0\x0c\0\1\0\1", "FORMERR"),
+                              (question("a." * 130), "FORMERR"), (with_edns[:11] + b"\2" + with_edns[12:] + with_edns[-11:], "FORMERR"),
+                              (question("consul", edns=512, version=1), "BADVERS"), (question("consul", "SOA", flags=5 << 11), "NOTIMP"),
+                              (question("consul", "AXFR"), "NOTIMP"), (question("consul", klass=3), "REFUSED"), (question("", "NS"), "REFUSED")):
+            link.send(message)
+            reply = Reply(link.recv(65535))
+            assert reply.code == code and len(reply.bytes) <= len(message), (message, reply.code)
+        chance = random.Random(1)
+        for _ in range(20):
+            for _ in range(50):
+                link.send(good[:12] + chance.randbytes(chance.randrange(100)))
+            assert all(link.recv(512) for _ in range(50))
+        link.send(good + bytes(60_000))
+        same(Reply(link.recv(512)).data, ["127.0.0.1"])
+
+
+def streams_that_hurry_dawdle_or_never_read():
+    with Quorate(dns=True, start=False) as servers, contextlib.ExitStack() as stack:
+        def connect():
+            return stack.enter_context(socket.create_connection(("127.0.0.1", port_of(server.dns)), 120))
+        server = servers.members[0]
+        server.open_files_max = 600
+        wait_for("its start", server.start().healthy)
+        register_many(server, "big", 500)
+        before = server.resident_bytes()
+        connect().sendall(framed(question("big.service.consul", "SRV")) * 1500)  # 50 MB of answers
+        link = connect()
+        link.sendall(b"".join(framed(question("n1.node.consul", number=number)) for number in range(1500)))
+        link.shutdown(socket.SHUT_WR)
+        with link.makefile("rb") as file:
+            same([read_framed(file).number for _ in range(1500)], list(range(1500)))
+        assert server.resident_bytes() - before < 30 << 20
+        for _ in range(700):
+            connect().send(b"\xff")
+        same(ask(server, "n1.node.consul", tcp=True).data, ["127.0.0.1"])
+        assert server.put("kv/still", "there").good
+
+
+if __name__ == "__main__":
+    run([answers_are_consuls, what_is_not_there_is_denied_as_resolvers_expect, settings_count, large_answers_are_cut_to_steady_parts,
+         a_query_puts_the_askers_own_host_first, only_what_its_token_may_read, strangers_are_sent_to_tcp_beyond_their_rate,
+         an_answer_comes_from_the_address_that_was_asked, bad_datagrams],
+        slow=[every_member_answers_the_same_and_goes_on_without_a_quorum, streams_that_hurry_dawdle_or_never_read])

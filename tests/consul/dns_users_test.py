@@ -1,0 +1,160 @@
+#!/usr/bin/env python3
+"""Programs that ask DNS (tools/install-packages dns; with --slow also resolvers). Each knows of no server but the one under test."""
+import socket
+import subprocess
+
+from servers import PATIENCE_SECONDS, Quorate, cluster, free_ports, run, same, wait_for
+import dns_wire
+from api import Connection
+from discovery import Patient, port_of, register, register_many, running
+
+PROGRAMS = cluster.ROOT / "build/dns/usr/sbin"
+
+
+def dig_and_kdig():
+    def lines(*words):
+        command = [program, "@127.0.0.1", "-p", str(port_of(server.dns)), "+short", "+timeout=60", *words]
+        printed = subprocess.run(command, capture_output=True, text=True, check=True, timeout=PATIENCE_SECONDS).stdout
+        return sorted(filter(None, printed.splitlines()))
+    with Quorate(dns=True) as servers:
+        everybody = register_many(server := servers.members[0], "big", 100)
+        register(server, "db", "fd00::1", {"Service": "pg", "Port": 5432, "Tags": ["primary"]}, NodeMeta={"rack": "7"})
+        for program in ("dig", "kdig"):
+            same(lines("Primary.PG.service.consul", "AAAA", "+dnssec"), ["fd00::1"])
+            same(lines("_pg._tcp.service.consul", "SRV", "+tcp"), ["1 1 5432 db.node.dc1.consul."])
+            same(lines("db.node.consul", "TXT"), ['"rack=7"'])
+            same(lines("-x", "fd00::1"), ["db.node.dc1.consul."])
+            same(lines("big.service.consul", "A"), everybody)  # truncated, then over TCP
+
+
+def haproxy(servers, service, address):
+    file = servers.directory / "haproxy.cfg"
+    file.write_text(f"""
+global
+  maxconn 50
+  nbthread 1
+  stats socket {servers.directory}/haproxy.socket
+resolvers quorate
+  nameserver n1 {servers.members[0].dns}
+  accepted_payload_size 8192
+  timeout resolve 200ms
+  hold valid 200ms
+  hold timeout 10m
+listen front
+  mode http
+  bind {address}
+  balance roundrobin
+  server-template s 300 _{service}._tcp.service.consul resolvers quorate resolve-opts allow-dup-ip resolve-prefer ipv4 init-addr none
+""")
+    return running([PROGRAMS / "haproxy", "-db", "-f", file], servers.directory / "haproxy.log")
+
+
+def haproxy_follows_srv_records():
+    def statuses():
+        with Connection(address) as connection:
+            return {connection.call("GET", "/").code for _ in range(6)}
+    address = "127.0.0.1:%d" % tuple(free_ports(1))
+    with Quorate(dns=True) as servers, Patient({"/": 201}) as a, Patient({"/": 202}) as b, Patient({"/": 203}, "127.0.0.2") as c:
+        server = servers.members[0]
+        for name, patient, own in (("a", a, ""), ("b", b, ""), ("c", c, "127.0.0.2")):
+            register(server, "host", "127.0.0.1", {"ID": name, "Service": "web", "Port": patient.port, "Address": own})
+        with haproxy(servers, "web", address):
+            wait_for("all three to be used", lambda: statuses() == {201, 202, 203})
+            register(server, "host", "127.0.0.1", Check={"Name": "b", "ServiceID": "b", "Status": "critical"})
+            wait_for("the sick one to be left out", lambda: statuses() == {201, 203})
+
+
+def haproxys_part_of_300_instances_does_not_flap():
+    def slots():
+        with socket.socket(socket.AF_UNIX) as link:
+            link.connect(str(servers.directory / "haproxy.socket"))
+            link.sendall(b"show servers state\n")
+            return {(row[3], row[17]) for row in map(str.split, link.makefile()) if len(row) > 17 and "addr.dc1" in row[17]}
+    with Quorate(dns=True) as servers:
+        register_many(server := servers.members[0], "big", 300)
+        fitting = len(dns_wire.ask(port_of(server.dns), "_big._tcp.service.consul", "SRV", edns=8192).answer)
+        with haproxy(servers, "big", "127.0.0.1:%d" % tuple(free_ports(1))):
+            wait_for("its servers", lambda: len(slots()) == fitting)
+            first, polls = slots(), server.metric("quorate_dns_truncated_total")
+            wait_for("ten more polls", lambda: server.metric("quorate_dns_truncated_total") >= polls + 10)
+            same(slots(), first)
+
+
+def behind(command, configuration):
+    """`configuration` is given its own port and Quorate's, and follows `command` as a file."""
+    def ask(*question, **how):
+        return dns_wire.ask(port, *question, **how)
+
+    def gives(code, data, *question, **how):  # a resolver that is kept waiting says SERVFAIL
+        reply = wait_for(question, lambda: (got := ask(*question, **how)).code != "SERVFAIL" and got)
+        same((question, reply.code, reply.data), (question, code, data))
+    port, = free_ports(1)
+    with Quorate(dns=True) as servers:
+        everybody = register_many(server := servers.members[0], "big", 300)
+        register(server, "db", "10.0.0.9", {"Service": "pg", "Port": 5432, "Tags": ["primary"]})
+        register(server, "db", "10.0.0.9", {"Service": "named", "Address": "db.node.consul"})
+        file = servers.directory / "resolver.conf"
+        file.write_text(configuration % {"own": port, "quorate": port_of(server.dns)})
+        (servers.directory / "hints").write_text(". 3600 NS root.\nroot. 3600 A 127.0.0.1\n")
+        with running([PROGRAMS / command[0], *command[1:], file], servers.directory / "resolver.log"):
+            gives("NOERROR", [], "pg.service.consul", "AAAA")
+            gives("NOERROR", ["10.0.0.9"], "Primary.pg.service.dc1.consul")
+            gives("NOERROR", ["1 1 5432 db.node.dc1.consul."], "_pg._tcp.service.consul", "SRV")
+            gives("NOERROR", ["10.0.0.9", "db.node.consul."], "named.service.consul")
+            gives("NOERROR", everybody, "big.service.consul", tcp=True)
+            gives("NXDOMAIN", [], "late.service.consul")
+            register(server, "db", "10.0.0.9", {"Service": "late"})
+            wait_for("a new service", lambda: ask("late.service.consul").data == ["10.0.0.9"])
+
+
+def behind_dnsmasq():
+    behind(["dnsmasq", "--no-daemon", "--log-facility=-", "-C"], """
+        port=%(own)d
+        listen-address=127.0.0.1
+        bind-interfaces
+        no-resolv
+        no-hosts
+        server=/consul/127.0.0.1#%(quorate)d
+    """)
+
+
+def behind_unbound():
+    """At its strictest: it asks label by label, in mixed case, and gives up at the first NXDOMAIN."""
+    behind(["unbound", "-d", "-c"], """
+        server:
+            interface: 127.0.0.1@%(own)d
+            outgoing-interface: 127.0.0.1
+            do-ip6: no
+            username: ""
+            chroot: ""
+            directory: ""
+            pidfile: ""
+            use-syslog: no
+            do-not-query-localhost: no
+            domain-insecure: "consul"
+            qname-minimisation-strict: yes
+            use-caps-for-id: yes
+        stub-zone:
+            name: "consul"
+            stub-addr: 127.0.0.1@%(quorate)d
+        forward-zone:
+            name: "."
+            forward-addr: 127.0.0.1@%(quorate)d
+    """)
+
+
+def behind_bind():
+    behind(["named", "-g", "-4", "-n", "1", "-c"], """
+        options {
+            port %(quorate)d; listen-on port %(own)d { 127.0.0.1; }; query-source address 127.0.0.1;
+            pid-file none; session-keyfile none; dnssec-validation no;
+        };
+        controls { };
+        zone "." { type hint; file "hints"; };
+        zone "consul" { type forward; forward only; forwarders { 127.0.0.1 port %(quorate)d; }; };
+    """)
+
+
+if __name__ == "__main__":
+    run([dig_and_kdig, haproxy_follows_srv_records],
+        slow=[haproxys_part_of_300_instances_does_not_flap, behind_dnsmasq, behind_unbound, behind_bind])

@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""`quorate agent` in front of members that run no checks themselves."""
+import json
+import pathlib
+import signal
+import tempfile
+
+from servers import PATIENCE_SECONDS, Quorate, run, same, wait_for
+from discovery import Agent, Patient, becomes, checks_of, make_token, quorate, token_file
+
+
+def services_of(agent):
+    return sorted(agent.get("agent/services").good)
+
+
+def it_is_its_hosts_agent_and_passes_the_rest_on():
+    with Quorate() as servers, Agent(servers, "--node-meta", "rack=7") as agent:
+        server = servers.members[0]
+        same(agent.get("agent/self", headers={"X-Quorate-Node": "n1"}).good["Config"]["NodeName"], "host")
+        agent.put("agent/service/register", {"Name": "web", "Check": {"TTL": "10m"}}).good
+        agent.put("agent/check/pass/service:web").good
+        node = server.get("health/service/web?passing").good[0]["Node"]
+        same((node["Node"], node["Address"], node["Meta"], services_of(agent), services_of(server)), ("host", "127.0.0.1", {"rack": "7"}, ["web"], []))
+        assert agent.put("kv/a%20b", bytes(range(256)) * 2000).good
+        for request in (("GET", "kv/a%20b?raw"), ("GET", "kv/none"), ("POST", "status/leader"), ("PUT", "agent/service/register", "{")):
+            same(agent.call(*request), server.call(*request))
+        with agent.connect() as waiting, agent.connect() as leaving:
+            for connection in (waiting, leaving):
+                connection.send("GET", f"kv/later?raw&index={server.get('kv/later').index}")
+            leaving.close()
+            agent.put("kv/later", "now").good
+            same(waiting.receive().text, "now")
+        agent.put("agent/leave").good
+        same((agent.process.wait(PATIENCE_SECONDS), server.get("catalog/node/host").good), (0, None))
+        assert "name of a member" in quorate(*agent.words, "--node", "n1").stderr
+
+
+def local_checks_and_sessions_outlive_a_restart():
+    with Quorate() as servers, Patient() as web:
+        server = servers.members[0]
+        with Agent(servers) as agent:
+            for name in ("web", "gone", "elsewhere"):
+                agent.put("agent/service/register", {"Name": name, "Check": {"HTTP": web.url, "Interval": "1s"}}).good
+            agent.put("agent/service/deregister/gone").good
+            becomes(server, "host", "service:web", "passing", "200 OK")
+            session = agent.put("session/create").good["ID"]
+            assert "agent.lock" in quorate(*agent.words).stderr
+            agent.stop()
+        server.put("catalog/deregister", {"Node": "host", "ServiceID": "elsewhere"}).good
+        web.answers["/"] = 429
+        memory = agent.data_dir / "agent.json"
+        with agent:
+            becomes(server, "host", "service:web", "warning")
+            wait_for("it to forget the others", lambda: len(json.loads(memory.read_text())["checks"]) == 1)
+            same((services_of(agent), agent.get(f"session/info/{session}").good[0]["Node"]), (["web"], "host"))
+        memory.write_text("{")
+        assert str(memory) in quorate(*agent.words).stderr
+        memory.unlink()
+        with agent:
+            becomes(server, "host", "service:web", "critical", "no definition")
+
+
+def sessions_and_services_end_with_the_host():
+    with Quorate() as servers:
+        server = servers.members[0]
+        with Agent(servers) as agent:
+            agent.put("agent/service/register", {"Name": "web"}).good
+            assert agent.put("kv/lock?acquire=" + agent.put("session/create").good["ID"]).good
+        with Agent(servers, "--ttl", "1s") as agent:
+            wait_for("the short TTL", lambda: agent.log_text().count("registered as") == 2)
+            with agent.frozen():
+                wait_for("the lock to be free", lambda: "Session" not in server.get("kv/lock").good[0])
+                wait_for("its service to fail", lambda: not server.get("health/service/web?passing").good)
+            wait_for("its service to be back", lambda: server.get("health/service/web?passing").good)
+            server.put("catalog/deregister", {"Node": "host"}).good
+            becomes(server, "host", "serfHealth", "passing")
+
+
+def files_are_registered_reloaded_and_withdrawn():
+    with Quorate() as servers, Patient() as web:
+        (folder := servers.directory / "consul.d").mkdir()
+        tcp = {"tcp": web.address, "interval": "1s"}
+        (folder / "a.json").write_text(json.dumps({"check": {"name": "apart", "service_id": "web", "ttl": "1m"}}))
+        (folder / "web.json").write_text(json.dumps({"services": [{"name": "web", "checks": [{"id": "port", **tcp}, tcp]}, {"name": "old"}]}))
+        with Agent(servers, "--config-dir", folder) as agent:
+            becomes(agent, "host", "port", "passing")
+            agent.put("agent/service/register", {"Name": "by-api"}).good
+            (folder / "web.json").write_text('{"service": {"name": "web",}}')
+            assert "web.json:1" in agent.put("agent/reload").text
+            same(services_of(agent), ["by-api", "old", "web"])
+            (folder / "web.json").write_text('{"service": {"name": "web"}}')
+            agent.process.send_signal(signal.SIGHUP)
+            wait_for("the reload", lambda: "files are reloaded" in agent.log_text())
+            same((services_of(agent), sorted(checks_of(agent, "host"))), (["by-api", "web"], ["apart", "serfHealth"]))
+        same((agent.data_dir / "agent.json").read_text(),
+             '{"format":1,"checks":[],"files":[{"name":"check/apart","token":""},{"name":"service/web","token":""}]}')
+        with Agent(servers) as agent:
+            wait_for("what is in no file to go", lambda: services_of(agent) == ["by-api"])
+
+
+def files_as_people_write_them():
+    with tempfile.TemporaryDirectory() as folder:
+        for text, status, words in (
+                (b'\xef\xbb\xbf{\r\n"Service": {"Name": "a", "token": "t"},\r\n"service": [{"name": "b"}]}\r\n', 0, "service a\nservice b\n"),
+                (b'{"datacenter": "dc1", "checks": null}', 0, '"datacenter" is passed over'),
+                ('{"service": {}}'.encode("utf-16"), 2, "UTF-16"), (b"", 2, "a.json:1: no JSON"), (b"[]", 2, "write it like"),
+                (b'{"service": {\n"name": "a"\n"port": 1}}', 2, "a.json:2: no JSON"),
+                (b'{"services": [{"name": "a"},\n{"name": "a"}]}', 2, "a.json:2: "), (b'{"service": {"name": "a", "prot": 1}}', 2, "prot"),
+                (b'{"service": {"name": "a", "checks": [1], "check": {"id": 5}}}', 2, "a.json:1: "),
+                (b'{"check": {"name": "a", "args": ["true"], "interval": "1s"}}', 2, "cript")):
+            pathlib.Path(folder, "a.json").write_bytes(text)
+            done = quorate("agent", "--validate", "--config-dir", folder)
+            assert done.returncode == status and words in done.stdout + done.stderr, (text, done)
+
+
+def clients_have_their_own_rights_and_not_the_agents():
+    with Quorate(acl="deny") as servers, Patient() as web:
+        own, default, service = (make_token(servers.members[0], kind, f'{kind} "{name}" {{ policy = "write" }}')
+                                 for kind, name in (("node", "host"), ("key", "open"), ("service", "web")))
+        with Agent(servers, "--token-file", token_file(servers, own), "--default-token-file", token_file(servers, default)) as agent:
+            assert agent.put("kv/open", token="").good
+            same(agent.put("agent/leave", token="").code, 403)
+            same(agent.put("agent/check/register", {"Name": "no", "HTTP": f"{web.url}/no", "Interval": "1s"}, token="").code, 403)
+            agent.put(f"agent/service/register?token={service}", {"Name": "web", "Check": {"HTTP": web.url, "Interval": "1s"}}, token="").good
+            becomes(agent, "host", "service:web", "passing")
+            assert not web.calls["/no"] and not any(secret in agent.log_text() for secret in (own, default, service))
+            same((agent.data_dir / "agent.json").stat().st_mode & 0o77, 0)
+
+
+def a_server_that_is_gone_costs_no_write():
+    with Quorate() as servers, Quorate(2, start=False) as absent:
+        with Agent(servers, "--servers", ",".join(member.address for member in absent.members)) as agent:
+            server = servers.members[0]
+            server.kill()
+            same(agent.get("kv/a").code, 500)
+            wait_for("its return", server.start().healthy)
+            assert agent.put("kv/a?cas=0", "once").good
+
+
+def locks_and_blocking_queries_outlive_each_server():
+    with Quorate(3) as servers, Agent(servers) as agent:
+        session = agent.put("session/create").good["ID"]
+        assert agent.put(f"kv/lock?acquire={session}").good
+        for member, other in zip(servers.members, servers.members[1:] + servers.members):
+            with agent.connect() as waiting:
+                waiting.send("GET", f"kv/{member.name}?stale&raw&index=1")
+                agent.get("status/peers")
+                with member.frozen():
+                    wait_for("a write", lambda: other.put(f"kv/{member.name}", "news").good)
+                    same(waiting.receive().text, "news")
+            member.kill()
+            same(wait_for("a read", lambda: agent.get("kv/lock").good)[0]["Session"], session)
+            wait_for("its return", member.start().healthy)
+
+
+if __name__ == "__main__":
+    run([it_is_its_hosts_agent_and_passes_the_rest_on, local_checks_and_sessions_outlive_a_restart, sessions_and_services_end_with_the_host,
+         files_are_registered_reloaded_and_withdrawn, files_as_people_write_them, clients_have_their_own_rights_and_not_the_agents,
+         a_server_that_is_gone_costs_no_write], slow=[locks_and_blocking_queries_outlive_each_server])

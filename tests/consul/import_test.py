@@ -1,0 +1,192 @@
+#!/usr/bin/env python3
+"""`quorate import consul` from a real Consul."""
+import base64
+import concurrent.futures
+import contextlib
+import json
+import signal
+
+from servers import Consul, Quorate, cluster, needs_consul, run, same, wait_for
+from discovery import LOOPBACK, Agent, Patient, addresses, becomes, make_token, quorate, register, running, token_file
+
+
+def words(old, new, *more):
+    tokens = [word for flag, side in (("--from-token-file", old), ("--token-file", new)) if side.token for word in (flag, token_file(side, side.token))]
+    return ["import", "consul", addresses(old), "--to", addresses(new), *tokens, *more]
+
+
+class Move(contextlib.ExitStack):
+    """An import that follows."""
+
+    def __init__(self, old, new):
+        super().__init__()
+        self.log = new.directory / "import.log"
+        self.process = self.enter_context(running([cluster.QUORATE, *words(old, new)], self.log))
+        wait_for("the copy", lambda: "following" in self.log.read_text() or self.process.poll() is not None)
+        assert self.process.poll() is None, self.log.read_text()
+
+    def switch(self):
+        refusals = self.log.read_text().count("No switch")
+        self.process.send_signal(signal.SIGINT)
+        wait_for("its decision", lambda: self.process.poll() is not None or self.log.read_text().count("No switch") > refusals)
+        assert not self.process.returncode
+        return self.process.returncode == 0
+
+
+class Clients(contextlib.ExitStack):
+    """Each holds a lock, renews its session, and counts by cas with the index that it read last, wherever `server` points. None: nowhere."""
+
+    def __init__(self, server):
+        super().__init__()
+        self.server, self.ends, self.counts, self.parked = server, False, [0, 0], set()
+        pool = self.enter_context(concurrent.futures.ThreadPoolExecutor())
+        self.callback(setattr, self, "ends", True)
+        self.runs = [pool.submit(self.work, number) for number in range(2)]
+
+    def call(self, number, *request):
+        def attempt():
+            if server := self.server:
+                answer = server.call(*request)
+                return answer.code != 500 and answer
+            self.parked.add(number)
+        return wait_for("a server", lambda: attempt() or self.ends)
+
+    def work(self, number):
+        session = self.server.put("session/create", {"TTL": "5m", "Checks": []}).good["ID"]
+        assert self.server.put(f"kv/count{number}?acquire={session}", "0").good
+        index = 0
+        while not self.ends:
+            entry, = self.call(number, "GET", f"kv/count{number}?index={index}").good
+            assert entry["ModifyIndex"] > index
+            same((entry["Session"], int(base64.b64decode(entry["Value"]))), (session, self.counts[number]))
+            index = entry["ModifyIndex"]
+            self.call(number, "PUT", f"session/renew/{session}").good
+            self.call(number, "PUT", f"kv/count{number}?cas={index}", str(self.counts[number] + 1)).good  # false: a lost try did it
+            self.counts[number] += 1
+
+    def go_on(self):
+        enough = max(self.counts) + 10
+        wait_for("the clients", lambda: [done.result() for done in self.runs if done.done()] or min(self.counts) >= enough)
+
+
+def fill(server):
+    """Returns the paths of what it has made."""
+    for key, value in (("a/%C3%A7%20b?flags=18446744073709551615", bytes(range(256))), ("a/", b""), ("doomed", "x"), ("large", "x" * 500_000)):
+        server.put(f"kv/{key}", value).good
+    service = {"Service": "pg", "Tags": ["a"], "Port": 5432, "Meta": {"v": "15"}, "Weights": {"Passing": 3, "Warning": 1}}
+    register(server, "db", service=service, NodeMeta={"rack": "7"}, Check={"Name": "up", "ServiceID": "pg", "Status": "passing"})
+    session = server.put("session/create", {"Node": "db", "NodeChecks": ["up"], "Behavior": "delete", "LockDelay": "3s"}).good["ID"]
+    assert server.put(f"kv/held?acquire={session}").good
+    server.call("POST", "query", {"Name": "q", "Service": {"Service": "pg", "Tags": ["a"]}}).good
+    server.put("acl/role", {"Name": "r", "ServiceIdentities": [{"ServiceName": "pg"}]}).good
+    return ["kv/?recurse", "kv/a/?keys", "session/list", "health/service/pg", "catalog/node/db", "query", "acl/roles", "acl/policies"]
+
+
+def without_hashes(answer):
+    return json.loads(answer.body, object_hook=lambda members: {name: value for name, value in members.items() if name != "Hash"})
+
+
+@needs_consul
+def a_live_consul_moves_under_running_clients():
+    with Consul(acl="deny") as old, Quorate(acl="deny") as new:
+        source, target = old.members + new.members
+        paths = fill(source)
+        legacy = source.put("acl/create", {"Type": "client", "Rules": 'key "a/" { policy = "read" }'}).good["ID"]
+        wait_for("its accessor", lambda: source.get("acl/token/self", token=legacy).good["AccessorID"])
+        with Clients(source) as clients, Move(old, new) as move:
+            clients.go_on()
+            source.delete("kv/doomed").good
+            token = make_token(source, "late", 'key_prefix "a/" { policy = "read" }')
+            wait_for("it to follow", lambda: target.get("kv/doomed").code == 404 and target.get("kv/a/", token=token).good)
+            clients.server = None
+            wait_for("the clients to be held", lambda: len(clients.parked) == 2)
+            wait_for("the switch", move.switch)
+            new.token = old.token
+            for path in paths:
+                same((path, without_hashes(target.get(path))), (path, without_hashes(source.get(path))))
+                assert target.get(path).index >= source.get(path).index, path
+            clients.server = target
+            clients.go_on()
+            assert old.token not in move.log.read_text()
+        same([target.get(f"kv/{key}", token=secret).code for secret in (token, legacy) for key in ("a/", "held")], [200, 403] * 2)
+        target.put("catalog/deregister", {"Node": "db", "CheckID": "up"}).good
+        same(target.get("kv/held").code, 404)
+        refusals(old, new, token)
+
+
+def refusals(old, new, weak):
+    with Quorate() as open_to_all, Quorate(settings={"datacenter": "west"}) as west:
+        for command, why in ((words(old, new, "--from-token-file", token_file(old, weak)), "global-management"), (words(old, new), "--replace"),
+                             (words(old, open_to_all), "acl.enabled=true"), (words(old, west), "datacenter=dc1")):
+            done = quorate(*command, "--once")
+            assert done.returncode == 2 and why in done.stderr, done
+    new.members[0].put("kv/stray").good
+    same(json.loads(quorate(*words(old, new, "--once", "--replace", "--json")).stdout)["keys"], 6)
+    same(new.members[0].get("kv/?recurse").good, old.members[0].get("kv/?recurse").good)
+
+
+@needs_consul
+def the_leader_alone_is_a_source_at_rest():
+    with Consul(3, acl="deny") as old, Quorate(3, acl="deny") as new:
+        wait_for("three voters", lambda: [s["Voter"] for s in old.leader().get("operator/raft/configuration").good["Servers"]] == [True] * 3)
+        with Clients(old.leader()) as clients, Move(old, new) as move:
+            clients.go_on()
+            new.leader().kill()
+            for follower in old.leader_first()[1:]:
+                follower.kill()
+            wait_for("the switch", move.switch)
+            clients.server = new.leader()
+            old.running()[0].kill()
+            clients.go_on()
+
+
+@needs_consul
+def no_switch_while_consul_is_written_or_away_and_ttls_run_from_the_end():
+    def relay(call):  # a write before each reading of the keys
+        if "kv/" in call.path and "consistent" in call.path and restless:
+            source.put("kv/restless", str(source.get("kv/restless").index)).good
+        answer = source.get(call.path)
+        call.wfile.write(f"HTTP/1.0 {answer.code} X\r\nX-Consul-Index: {answer.headers.get('x-consul-index')}\r\n\r\n".encode() + answer.body)
+    with Consul() as old, Quorate() as new, Consul(start=False) as front, Patient(otherwise=relay) as between:
+        source, target = old.members + new.members
+        front.members[0].address, restless = between.address, True
+        with Move(front, new) as move:
+            assert not move.switch() and "keys are still being written" in move.log.read_text()
+            source.kill()
+            assert not move.switch()
+            restless = False
+            wait_for("its return", source.start().healthy)
+            session = source.put("session/create", {"TTL": "10s"}).good["ID"]
+            assert source.put(f"kv/lock?acquire={session}").good
+            wait_for("the switch", lambda: source.put(f"session/renew/{session}") and move.switch())
+        same(target.get("kv/lock").good[0]["Session"], session)
+        wait_for("the session's end", lambda: "Session" not in target.get("kv/lock").good[0])
+
+
+@needs_consul
+def the_checks_of_old_agents_go_on():
+    """Once on a member that has the old server's name, once on an agent that has it."""
+    with Consul() as old, Patient() as web:
+        source = old.members[0]
+        source.put("agent/service/register", {"Name": "web", "Checks": [{"HTTP": web.url, "Interval": "1s"}, {"TTL": "10m"}]}).good
+        for by_agent in (False, True):
+            web.answers["/"] = 200
+            becomes(source, "n1", "service:web:1", "passing")
+            with Quorate(flags=LOOPBACK, start=False) as new:
+                target = new.members[0]
+                target.name = "other" if by_agent else "n1"
+                wait_for("its start", target.start().healthy)
+                done = quorate(*words(old, new, "--once", *(() if by_agent else ("--from-dir", source.data_dir))))
+                assert done.returncode == 0 and ("`quorate agent` runs there" in done.stderr) == by_agent, done
+                heir = Agent(new, "--node", "n1", "--from-dir", source.data_dir)
+                heir.name = "n1"
+                with heir if by_agent else contextlib.nullcontext(target) as local:
+                    web.answers["/"] = 429
+                    becomes(target, "n1", "service:web:1", "warning")
+                    wait_for("the TTL check", lambda: local.put("agent/check/pass/service:web:2").code == 200)
+
+
+if __name__ == "__main__":
+    run([a_live_consul_moves_under_running_clients],
+        slow=[the_leader_alone_is_a_source_at_rest, no_switch_while_consul_is_written_or_away_and_ttls_run_from_the_end,
+              the_checks_of_old_agents_go_on])
