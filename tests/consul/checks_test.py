@@ -42,7 +42,8 @@ def http_and_tcp():
             ({"TCP": closed}, "critical", "refused"),
             ({"TCP": "127.0.0.1"}, "critical", "no port")])
         call = web.calls["/a%20b?c"][0]
-        same((call.body, call.headers.get_all("X-A"), call.headers["Host"], call.headers["Authorization"]), (b"ping", ["1", "2"], "h", "Basic bWU6c2VAY3JldA=="))
+        same((call.body, call.headers.get_all("X-A"), call.headers["Host"]), (b"ping", ["1", "2"], "h"))
+        same(call.headers["Authorization"], "Basic bWU6c2VAY3JldA==")
         assert "cret" not in outputs[0] and not web.calls["/elsewhere"] and not web.calls["/forged"]
         index = checks_of(server, "n1")["case1"]["ModifyIndex"]
         web.wait_for_more("/", 1)
@@ -111,8 +112,8 @@ def servers_that_hang_or_never_end():
 
 def only_the_named_networks_are_called():
     with Quorate(flags=["--check-networks", "0.0.0.0/0, 127.0.0.2"]) as servers, Patient() as barred, Patient(host="127.0.0.2") as named:
-        refused = [{"HTTP": f"http://{host}:{barred.port}"} for host in ("127.0.0.1", "localhost", "127.1", "[::ffff:127.0.0.1]", "127.0.0.2@127.0.0.1")]
-        refused += [{"TCP": barred.address}, {"GRPC": barred.address}]
+        spellings = ("127.0.0.1", "localhost", "127.1", "[::ffff:127.0.0.1]", "127.0.0.2@127.0.0.1")
+        refused = [{"HTTP": f"http://{host}:{barred.port}"} for host in spellings] + [{"TCP": barred.address}, {"GRPC": barred.address}]
         expect(servers.members[0], [({"HTTP": named.url}, "passing", "200"), *((how, "critical", "not in --check-networks") for how in refused)])
         assert not barred.calls
 

@@ -20,7 +20,8 @@ def it_is_its_hosts_agent_and_passes_the_rest_on():
         agent.put("agent/service/register", {"Name": "web", "Check": {"TTL": "10m"}}).good
         agent.put("agent/check/pass/service:web").good
         node = server.get("health/service/web?passing").good[0]["Node"]
-        same((node["Node"], node["Address"], node["Meta"], services_of(agent), services_of(server)), ("host", "127.0.0.1", {"rack": "7"}, ["web"], []))
+        same((node["Node"], node["Address"], node["Meta"]), ("host", "127.0.0.1", {"rack": "7"}))
+        same((services_of(agent), services_of(server)), (["web"], []))
         assert agent.put("kv/a%20b", bytes(range(256)) * 2000).good
         for request in (("GET", "kv/a%20b?raw"), ("GET", "kv/none"), ("POST", "status/leader"), ("PUT", "agent/service/register", "{")):
             same(agent.call(*request), server.call(*request))

@@ -11,7 +11,7 @@ from discovery import LOOPBACK, Agent, Patient, addresses, becomes, make_token, 
 
 
 def words(old, new, *more):
-    tokens = [word for flag, side in (("--from-token-file", old), ("--token-file", new)) if side.token for word in (flag, token_file(side, side.token))]
+    tokens = [f"{flag}={token_file(side, side.token)}" for flag, side in (("--from-token-file", old), ("--token-file", new)) if side.token]
     return ["import", "consul", addresses(old), "--to", addresses(new), *tokens, *more]
 
 

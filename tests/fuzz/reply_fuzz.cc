@@ -22,8 +22,10 @@ std::string Meaning(std::string_view input, std::size_t piece) {
 }  // namespace
 
 std::vector<std::string> Seeds() {
-  return {"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nwell", "HTTP/1.0 503\nServer: a\n b\n\nuntil the connection ends",
-          "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 429 Slow\r\nTransfer-Encoding: chunked\r\n\r\n2;x\r\nab\r\n0\r\nA: b\r\n\r\n"};
+  return {"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nwell",
+          "HTTP/1.0 503\nServer: a\n b\n\nuntil the connection ends",
+          "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 429 Slow\r\nTransfer-Encoding: chunked\r\n\r\n2;x\r\nab\r\n0\r\nA: "
+          "b\r\n\r\n"};
 }
 
 void Run(std::string_view input) {

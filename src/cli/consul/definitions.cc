@@ -32,20 +32,6 @@ Status FaultIn(const std::string& file, std::string_view text, const char* at, c
   return Status::InvalidArgument(file + ":" + std::to_string(1 + std::count(text.data(), at, '\n')) + ": " + what);
 }
 
-// A file calls a service's check's id "id", the API "CheckID".
-std::string AsForApi(Value service) {
-  std::string body(service.raw());
-  std::vector<Value> checks = service["checks"].Items();
-  checks.push_back(service["check"]);
-  std::erase_if(checks, [](const Value& check) { return !check || !check["id"]; });
-  std::ranges::sort(checks, std::greater(), [](const Value& check) { return check.raw().data(); });
-  for (const Value& check : checks) {
-    const std::size_t key_end = body.rfind('"', check["id"].raw().data() - service.raw().data() - 1);
-    body.insert(body.rfind('"', key_end - 1) + 1, "check_");
-  }
-  return body;
-}
-
 // `part` of `text` is one of `kind`, or a list of them.
 Status AddDefinitions(const std::string& file, std::string_view text, std::string_view part, const std::string& kind,
                       std::vector<Defined>* all) {
@@ -53,7 +39,7 @@ Status AddDefinitions(const std::string& file, std::string_view text, std::strin
   if (!input.root()) return Status::Ok();
   for (const Value& one :
        input.root().kind() == json::Kind::kArray ? input.root().Items() : std::vector{input.root()}) {
-    Result<Defined> defined = Define(kind, kind == "service" ? AsForApi(one) : one.raw(), one["token"].Text());
+    Result<Defined> defined = Define(kind, one.raw(), one["token"].Text());
     if (!defined.ok()) return FaultIn(file, text, one.raw().data(), defined.status().message());
     for (const Defined& other : *all) {
       if (other.kind != kind || coord::consul::Lower(other.id) != coord::consul::Lower(defined->id)) continue;

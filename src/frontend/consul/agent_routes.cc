@@ -107,7 +107,8 @@ Status Deregister(Call& call) {
 Status Report(Call& call, const std::string& status, std::string output) {
   const Check* check = FindOwn<Check>(call, call.request.name);
   if (check != nullptr) RETURN_IF_ERROR(MayChange(call, *check));
-  if (check == nullptr || (check->definition.ttl_ns == 0 && !check->by_agent)) {
+  const bool imported_ttl = check != nullptr && check->hidden && check->type == "ttl";  // Consul does not tell how long
+  if (check == nullptr || (check->definition.ttl_ns == 0 && !check->by_agent && !imported_ttl)) {
     return Error("CheckID " + Quote(call.request.name) + " does not have associated TTL");
   }
   const auto own = static_cast<std::size_t>(check->definition.output_max);

@@ -31,7 +31,8 @@ Result<Operations> ImportsIn(std::string bytes) {
   std::optional<Operations> all = OperationsOf({std::move(bytes)});
   if (!all) return BadRequest("quorate: these are no operations, or those of a newer version");
   for (const auto& [verb, record] : *all) {
-    if (verb != Verb::kImport && verb != Verb::kForget && verb != Verb::kLift && verb != Verb::kClear)
+    if (verb != Verb::kImport && verb != Verb::kForget && verb != Verb::kLift && verb != Verb::kClear &&
+        verb != Verb::kRenew)
       return BadRequest("quorate: this is no operation of an import");
   }
   return *std::move(all);

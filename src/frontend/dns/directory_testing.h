@@ -18,13 +18,18 @@ struct FakeDirectory final : Directory {
     const auto found = services.find(name);
     return found == services.end() ? std::vector<Instance>() : found->second;
   }
-  std::optional<Selection> RunQuery(std::string_view name) override { return Selection{"", FindService(name, ""), 5, "_ip"}; }
-  std::optional<AddressOwner> FindOwner(const net::IpAddress& address) override { return AddressOwner{address.ToString()}; }
+  std::optional<Selection> RunQuery(std::string_view name) override {
+    return Selection{"", FindService(name, ""), 5, "_ip"};
+  }
+  std::optional<AddressOwner> FindOwner(const net::IpAddress& address) override {
+    return AddressOwner{address.ToString()};
+  }
 
   void Add(const std::string& service, int count) {
     for (int i = 0; i < count; ++i) {
       const std::string address = "10.0." + std::to_string(i / 256) + "." + std::to_string(i % 256);
-      services[service].push_back({{"n" + std::to_string(i), address, {{"rack", address}}}, i % 2 == 0 ? "" : address, 80});
+      services[service].push_back(
+          {{"n" + std::to_string(i), address, {{"rack", address}}}, i % 2 == 0 ? "" : address, 80});
     }
     ++changes;
   }

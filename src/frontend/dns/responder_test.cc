@@ -37,7 +37,8 @@ class ResponderTest : public ::testing::Test {
 
 TEST_F(ResponderTest, ANetworkGetsItsRateHoweverOftenItIsAskedFor) {
   std::size_t gain = 0;
-  for (int host = 0; host < 200; ++host, now_ns_ += kNsPerSecond / 20) gain += Gain("192.0.2." + std::to_string(host), 50);
+  for (int host = 0; host < 200; ++host, now_ns_ += kNsPerSecond / 20)
+    gain += Gain("192.0.2." + std::to_string(host), 50);
   EXPECT_NEAR(gain, 11 * settings_.rate_bytes, settings_.udp_bytes);  // ten seconds, and one of credit
 }
 

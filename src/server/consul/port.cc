@@ -1,11 +1,15 @@
 #include "server/consul/port.h"
 
+#include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "frontend/consul/api.h"
 #include "frontend/consul/parse.h"
 #include "net/listener.h"
 #include "server/config/secrets.h"
+#include "server/consul/checks/runner.h"
+#include "server/consul/dns/port.h"
 #include "server/consul/settings.h"
 #include "server/metrics/exposition.h"
 
@@ -24,15 +28,24 @@ std::string OwnAddress(const ServeConfig& config, const std::vector<ClientAddres
   return config.advertise_peer.host.empty() ? "127.0.0.1" : config.advertise_peer.host;
 }
 
+// Of the port's descriptors.
+struct DescriptorShares {
+  DescriptorShares(const Port::Surroundings& around, bool has_dns)
+      : checks(around.config.consul->check_networks.empty() ? 0 : around.descriptors / 8 + 1),
+        dns(has_dns ? around.descriptors / 16 + 1 : 0),
+        http(around.descriptors - std::min(around.descriptors, checks + dns)) {}
+  std::size_t checks, dns, http;
+};
+
 class OpenPort final : public Port {
  public:
-  OpenPort(const Surroundings& around, frontend::consul::Options options)
+  OpenPort(const Surroundings& around, frontend::consul::Options options, const DescriptorShares& shares)
       : around_(around),
         api_(std::move(options), {around.backend, around.host.machine().consul(), around.executor, around.clock,
                                   around.random, [this] { return Members(); }, [this] { return Metrics(); }}),
-        listener_(around.reactor,
-                  {.max_connections = around.descriptors, .http1_body_bytes = frontend::consul::kBodyBytesMax}, nullptr,
-                  &api_) {}
+        listener_(around.reactor, {.max_connections = shares.http, .http1_body_bytes = frontend::consul::kBodyBytesMax},
+                  nullptr, &api_),
+        checks_(around, api_.options(), around.config.consul->check_networks, shares.checks) {}
   ~OpenPort() override { listener_.Close(); }
 
   Status Listen(const std::vector<ClientAddress>& addresses) {
@@ -44,6 +57,15 @@ class OpenPort final : public Port {
       if (!bound.ok()) return {bound.code(), "--listen-consul: " + bound.message()};
     }
     listener_.Accept();
+    return {};
+  }
+
+  Status ListenForDns(const std::vector<HostPort>& addresses, std::size_t connections) {
+    if (!addresses.empty()) dns_.emplace(around_, api_.options(), api_.authority(), around_.config.consul->dns);
+    for (const HostPort& address : addresses) {
+      const Status bound = dns_->Listen(address, connections / addresses.size() + 1);
+      if (!bound.ok()) return {bound.code(), "--listen-dns: " + bound.message()};
+    }
     return {};
   }
 
@@ -62,7 +84,7 @@ class OpenPort final : public Port {
     out.Gauge("quorate_consul_service_instances", "Instances in the catalogue.", store.count<Service>());
     out.Gauge("quorate_consul_checks", "Checks in the catalogue.", store.count<Check>());
     out.Gauge("quorate_consul_state_bytes", "What all this counts towards the quota.", store.bytes());
-    return out.Take();
+    return out.Take() + checks_.Metrics() + (dns_ ? dns_->Metrics() : "");
   }
 
  private:
@@ -81,16 +103,20 @@ class OpenPort final : public Port {
   const Surroundings around_;
   frontend::consul::Api api_;
   net::Listener listener_;
+  CheckRunner checks_;
+  std::optional<DnsPort> dns_;
 };
 
 Result<std::unique_ptr<Port>> OpenAt(const Port::Surroundings& around, const std::vector<ClientAddress>& http,
-                                     const std::vector<HostPort>& /*dns*/, bool removes_members) {
+                                     const std::vector<HostPort>& dns, bool removes_members) {
   frontend::consul::Options options = around.config.consul->api;
   options.node = around.config.name;
   options.address = OwnAddress(around.config, http);
   options.removes_members = removes_members;
-  auto port = std::make_unique<OpenPort>(around, std::move(options));
+  const DescriptorShares shares(around, !dns.empty());
+  auto port = std::make_unique<OpenPort>(around, std::move(options), shares);
   RETURN_IF_ERROR(port->Listen(http));
+  RETURN_IF_ERROR(port->ListenForDns(dns, shares.dns));
   return std::unique_ptr<Port>(std::move(port));
 }
 

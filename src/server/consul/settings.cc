@@ -73,6 +73,12 @@ Result<Settings> ReadSettings(const ServeFlags& flags, std::vector<ClientAddress
     if (!address.ok()) return Status::InvalidArgument("--listen-dns: " + address.status().message());
     settings.listen_dns.push_back(*address);
   }
+  const Result<frontend::dns::Settings> dns = frontend::dns::ParseSettings(flags.dns);
+  if (!dns.ok()) return Status::InvalidArgument("--dns: " + dns.status().message());
+  settings.dns = *dns;
+  const Result<std::vector<net::IpNetwork>> networks = net::ParseNetworks(flags.check_networks);
+  if (!networks.ok()) return Status::InvalidArgument("--check-networks: " + networks.status().message());
+  settings.check_networks = *networks;
   Properties given;
   given.SetAll(flags.consul, "--consul");
   settings.advertise_address = given.Take("advertise_addr").value_or("");

@@ -8,6 +8,7 @@
 
 #include "base/result.h"
 #include "frontend/consul/options.h"
+#include "frontend/dns/settings.h"
 #include "server/config/config.h"
 
 namespace quorate::server::consul {
@@ -17,6 +18,8 @@ struct Settings {
   std::vector<HostPort> listen_dns;
   std::string advertise_address;  // empty: where the port listens, or where the other members reach this one
   frontend::consul::Options api;  // but for node and address
+  frontend::dns::Settings dns;
+  std::vector<net::IpNetwork> check_networks;
 
   bool opens() const { return !listen.empty() || !listen_dns.empty(); }
 };

@@ -120,7 +120,7 @@ class Agent {
     checks_.ReportAll();
     if (!applied_) RETURN_IF_ERROR(registrar_.Apply(plan_.files));
     applied_ = true;
-    if (!adopted_) RETURN_IF_ERROR(registrar_.Adopt(plan_.inherited));
+    if (!adopted_) RETURN_IF_ERROR(registrar_.Adopt(plan_.node.name, plan_.inherited));
     adopted_ = true;
     return Status::Ok();
   }

@@ -18,8 +18,7 @@ constexpr std::uint64_t kReportAgainNs = 60 * kNsPerSecond;
 }  // namespace
 
 bool SaysNoSuchCheck(const std::string& words) {
-  return words.find("Unknown check") != std::string::npos ||
-         words.find("does not have associated TTL") != std::string::npos;
+  return words.find("does not have associated TTL") != std::string::npos;
 }
 
 Question ReportOf(const Servers& servers, const std::string& check, const server::consul::Verdict& verdict,

@@ -54,19 +54,20 @@ Status Registrar::Withdraw(const std::string& name) {
   const Question question =
       servers_.Put("agent/" + kind + "/deregister/" + net::EscapePath(id), "", memory_.from_files[name]);
   const Status done = BodyOf(servers_.Await(question)).status();
-  if (!done.ok() && done.message().find("Unknown " + kind) == std::string::npos) {
+  if (!done.ok()) {
     return {done.code(), Printable(name) + " cannot be deregistered: " + done.message()};
   }
   memory_.from_files.erase(name);
   return checks_.Deregister(kind, id);
 }
 
-Status Registrar::Adopt(const std::vector<Defined>& inherited) {
-  const Result<std::string> listed = BodyOf(servers_.Await(servers_.Get("agent/checks")));
+Status Registrar::Adopt(const std::string& node, const std::vector<Defined>& inherited) {
+  const Result<std::string> listed = BodyOf(servers_.Await(servers_.Get("health/node/" + net::EscapePath(node))));
   RETURN_IF_ERROR(listed.status());
   frontend::consul::Input input(*listed);
-  for (const auto& [id, json] : input.root().Members()) {
+  for (const frontend::consul::Value& json : input.root().Items()) {
     const coord::consul::Check check = frontend::consul::ParseCheck(json);
+    const std::string& id = check.id;
     if (memory_.checks.contains(coord::consul::Lower(id)) || memory_.from_files.contains("check/" + id)) continue;
     if (server::consul::HasTarget(check.definition)) continue;  // the servers' own
     if (const auto defined = std::ranges::find(inherited, id, &Defined::id); defined != inherited.end()) {

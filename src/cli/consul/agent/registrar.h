@@ -18,7 +18,7 @@ class Registrar {
   // Also deregisters what has left the files. One that is refused does not hold up the others.
   Status Apply(const std::vector<Defined>& files);
   // The node's checks that nobody runs get their definitions from `inherited`, or become critical.
-  Status Adopt(const std::vector<Defined>& inherited);
+  Status Adopt(const std::string& node, const std::vector<Defined>& inherited);
 
  private:
   Status Register(const Defined& defined);

@@ -21,7 +21,8 @@ TEST(ReachTest, OnlyWhatIsNamed) {
 }
 
 TEST(ReachTest, HostAndLinkMustBeNamedThemselves) {
-  for (const char* address : {"127.0.0.1", "127.9.9.9", "::1", "0.0.0.0", "::", "::ffff:127.0.0.1", "169.254.7.7", "::ffff:169.254.7.7", "fe80::1"}) {
+  for (const char* address : {"127.0.0.1", "127.9.9.9", "::1", "0.0.0.0", "::", "::ffff:127.0.0.1", "169.254.7.7",
+                              "::ffff:169.254.7.7", "fe80::1"}) {
     EXPECT_FALSE(Reaches("0.0.0.0/0, ::/0, 126.0.0.0/7, 169.0.0.0/8", address)) << address;
     EXPECT_TRUE(Reaches(address, address)) << address;
   }

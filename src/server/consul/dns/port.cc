@@ -1,8 +1,5 @@
 #include "server/consul/dns/port.h"
 
-#include <utility>
-
-#include "base/log.h"
 #include "server/metrics/exposition.h"
 
 namespace quorate::server::consul {
@@ -17,9 +14,7 @@ Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
   const Result<std::uint16_t> port = streams_.emplace_back(reactor_, responder_, connections_max).Listen(address);
   RETURN_IF_ERROR(port.status());
   address.port = *port;
-  RETURN_IF_ERROR(datagrams_.emplace_back(reactor_, responder_).Listen(address));
-  LogInfo("serving DNS on " + address.ToString());
-  return Status::Ok();
+  return datagrams_.emplace_back(reactor_, responder_).Listen(address);
 }
 
 std::string DnsPort::Metrics() const {
