@@ -11,13 +11,14 @@
 #include "coord/session/sessions.h"
 #include "coord/space/texts.h"
 #include "coord/space/types.h"
+#include "coord/txn/participant.h"
 
 namespace quorate::coord {
 
 constexpr Admission::Rule Admission::kOrder[] = {
     {.check = &Admission::CheckTurn, .takes_turn = false},  {.check = &Admission::CheckGroup, .takes_turn = false},
     {.check = &Admission::CheckRights, .takes_turn = true}, {.check = &Admission::CheckLevel, .takes_turn = true},
-    {.check = &Admission::CheckAlarms, .takes_turn = true},
+    {.check = &Admission::CheckAlarms, .takes_turn = true}, {.check = &Admission::CheckHeld, .takes_turn = false},
 };
 
 // Unrolled, as every command passes here.
@@ -82,9 +83,13 @@ Status Admission::CheckLevel(const Envelope&, const Plan& plan) const {
 // Sizes are compared with the quota before a command is proposed, by the member that was asked, because the quota is a
 // flag of each. What is logged is the alarm, and that is what all members judge by.
 Status Admission::CheckAlarms(const Envelope&, const Plan& plan) const {
-  if (alarms_.empty()) return {};
+  if (alarms_.empty() || participant_.IsRepeat(plan.body())) return {};
   if (alarms_.Active(AlarmType::kCorrupt) && plan.kind().needs_agreeing_members) return errors::Corrupt();
   return alarms_.Active(AlarmType::kNoSpace) && plan.adds_bytes() > 0 ? errors::NoSpace() : Status();
+}
+
+Status Admission::CheckHeld(const Envelope&, const Plan& plan) const {
+  return participant_.idle() ? Status() : participant_.AdmitPlain(plan.body());
 }
 
 }  // namespace quorate::coord

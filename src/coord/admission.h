@@ -9,11 +9,10 @@
 //   group   was it meant for this group, and does that still serve clients?
 //   rights  may who asks do this, to all that it touches? Who may not learns nothing of the rest
 //   level   do all members know such commands?
-//   alarms  do they stop it?
-// Two places are free. A command that was executed before is to get its first answer, whatever level and alarms say by
-// then: that is asked behind `rights`. Whether keys that it touches are held for another is asked last, and leaves the
-// turn where it is: the command comes again. Fences are not judged here: that takes the branches which the compares
-// choose (coord/lock/fencing.h).
+//   alarms  do they stop it? Not the repeat of a transaction, which gets its first answer
+//   held    does a transaction across spaces hold what it needs? That leaves the turn where it is: it comes again
+// Fences are not judged here, nor what a transaction's part needs itself: that takes the branches which the compares
+// choose (coord/lock/fencing.h, coord/txn/voting.cc).
 #pragma once
 
 #include <cstddef>
@@ -25,6 +24,9 @@
 
 namespace quorate::coord {
 
+namespace across {
+class Participant;
+}
 class Access;
 class Alarms;
 class FeatureLevel;
@@ -34,8 +36,16 @@ struct Charter;
 class Admission {
  public:
   Admission(GroupId group, const Charter& charter, const Access& access, const Alarms& alarms,
-            const FeatureLevel& level, Sessions& sessions)
-      : group_(group), charter_(charter), access_(access), alarms_(alarms), level_(level), sessions_(sessions) {}
+            const FeatureLevel& level, Sessions& sessions, across::Participant& participant)
+      : group_(group),
+        charter_(charter),
+        access_(access),
+        alarms_(alarms),
+        level_(level),
+        sessions_(sessions),
+        participant_(participant) {}
+
+  GroupId group() const { return group_; }
 
   // Ok: the command that came in this envelope runs now.
   Status Judge(const Envelope& envelope, const Plan& plan);
@@ -59,6 +69,7 @@ class Admission {
   Status CheckRights(const Envelope& envelope, const Plan& plan) const;
   Status CheckLevel(const Envelope& envelope, const Plan& plan) const;
   Status CheckAlarms(const Envelope& envelope, const Plan& plan) const;
+  Status CheckHeld(const Envelope& envelope, const Plan& plan) const;
 
   const GroupId group_;
   const Charter& charter_;
@@ -66,6 +77,7 @@ class Admission {
   const Alarms& alarms_;
   const FeatureLevel& level_;
   Sessions& sessions_;
+  across::Participant& participant_;
 };
 
 }  // namespace quorate::coord

@@ -91,7 +91,7 @@ struct CommandOutcome final : replica::Outcome {
   Status status;                         // why it was refused; texts are etcd's
   LogIndex index;                        // of its entry; the backend that proposed it says so
   Revision revision = 0;                 // the store's after this command: what a response header carries
-  ResponseBody body;                     // monostate when refused
+  ResponseBody body;                     // monostate when refused, but for what may wait (coord/txn/messages.h)
 };
 
 }  // namespace quorate::coord

@@ -85,6 +85,8 @@ enum class Reason : std::uint16_t {
   kSpaceUnknown,
   kSpaceDeleted,
   kFleetChanged,
+  // coord/txn/texts.h
+  kHeld,
 };
 inline Reason ReasonOf(const Status& status) {
   return static_cast<Reason>(status.reason());

@@ -22,11 +22,12 @@
 #include "coord/lock/commands.h"
 #include "coord/session/commands.h"
 #include "coord/space/commands.h"
+#include "coord/txn/commands.h"
 #include "coord/znode/commands.h"
 
 namespace quorate::coord {
 
 using AllKinds = decltype(KvKinds() + SessionKinds() + ClusterKinds() + AuthKinds() + LockKinds() + ZnodeKinds() +
-                          SpaceKinds() + ConsulKinds());
+                          SpaceKinds() + ConsulKinds() + TransactionKinds());
 
 }  // namespace quorate::coord

@@ -16,6 +16,7 @@
 #include "coord/session/expiry.h"
 #include "coord/snapshot.h"
 #include "coord/state.h"
+#include "coord/txn/participant.h"
 #include "coord/watch_hub.h"
 #include "coord/znode/chores.h"
 #include "store/timeline.h"
@@ -68,6 +69,7 @@ class GroupMachine final : public Machine {
   void ReadRange(const Identity& who, const RangeRequest& request,
                  std::function<void(Result<RangeResponse>)> done) override;
   void ReadTxn(const Identity& who, const TxnRequest& request, std::function<void(Result<TxnResponse>)> done) override;
+  void ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) override;
   void ReadHash(Revision at, std::function<void(Result<HashKv>)> done) override;
   Status CheckReadBytes(const CommandBody& body) const override;
   std::uint64_t ReadBytes(const CommandBody& body) const override { return Plan(body).reads_bytes(keyspace()); }
@@ -97,6 +99,7 @@ class GroupMachine final : public Machine {
   std::uint32_t feature_level() const override { return state_->level.now(); }
   const Auth& auth() const override { return state_->auth; }
   const Access& access() const override { return state_->access; }
+  const across::Participant& participant() const override { return *state_->participant; }
   const SpaceTable& spaces() const override { return state_->spaces; }
   const Tokens::Token* FindToken(LogIndex index, std::string_view secret_digest) const override {
     return state_->auth.tokens().Find(index, secret_digest, state_->cluster_time.known());
@@ -131,6 +134,8 @@ class GroupMachine final : public Machine {
   store::Keyspace& keyspace() const { return timeline().keyspace(store::Model::kEtcd); }
 
   void Execute(const Command& command, CommandOutcome* outcome);
+  void NoteObstacle(const consensus::Entry& entry, CommandOutcome* outcome);
+  std::function<void(Status)> WhenLoaded(std::function<void()> ready);
 
   Result<RangeResponse> RangeWith(const Identity& who, const RangeRequest& request, store::ReadSet* reads) const;
   Result<TxnResponse> ReadTxnWith(const Identity& who, const TxnRequest& request, store::ReadSet* reads) const;
@@ -193,6 +198,10 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, std::function<void()> 
                                                "executed: " + command.status().message()};
     return false;
   }
+  if (RulesOf(command->body).level == kTransactionsLevel &&
+      !state_->participant->CanExecute(command->body, WhenLoaded(ready))) {
+    return false;
+  }
   store::ReadSet first;
   store::ReadSet* reads = prepared_->reads != nullptr ? prepared_->reads.get() : &first;
   Need(command->body, reads);
@@ -206,16 +215,19 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, std::function<void()> 
     return false;
   }
   if (prepared_->reads == nullptr) prepared_->reads = std::make_shared<store::ReadSet>(std::move(first));
-  timeline().Load(prepared_->reads,
-                  [this, ready = std::move(ready), alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
-                    if (alive.expired()) return;
-                    if (status.ok()) return ready();
-                    if (prepared_) prepared_->attempts = 0;  // the disk failed, the index did not
-                    engine_.executor().After(kRetryNs, [ready, alive] {
-                      if (!alive.expired()) ready();
-                    });
-                  });
+  timeline().Load(prepared_->reads, WhenLoaded(std::move(ready)));
   return false;
+}
+
+std::function<void(Status)> GroupMachine::WhenLoaded(std::function<void()> ready) {
+  return [this, ready = std::move(ready), alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
+    if (alive.expired()) return;
+    if (status.ok()) return ready();
+    if (prepared_) prepared_->attempts = 0;  // the disk failed, the index did not
+    engine_.executor().After(kRetryNs, [ready, alive] {
+      if (!alive.expired()) ready();
+    });
+  };
 }
 
 const Result<Command>& GroupMachine::CommandOf(const consensus::Entry& entry) {
@@ -251,6 +263,7 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
     const Result<Command>& command = CommandOf(entry);
     if (command.ok()) {
       Execute(*command, outcome.get());
+      if (!participant().idle()) NoteObstacle(entry, outcome.get());
       znodes_.Tell(command->envelope, *outcome);
       if (std::holds_alternative<ChangeConsul>(command->body)) consul_.Tell();
     } else {
@@ -285,6 +298,13 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
         }
       },
       command.body);
+}
+
+void GroupMachine::NoteObstacle(const consensus::Entry& entry, CommandOutcome* outcome) {
+  const std::optional<across::AttemptId> obstacle = state_->participant->TakeObstacle();
+  if (!obstacle) return;
+  if (outcome->status.ok()) return expiry_.Hurry();  // it has passed over a session
+  outcome->body = PartReply{across::Encode(across::TurnedAway{*obstacle, entry.payload.ToString()})};
 }
 
 void GroupMachine::OnLeadership(const consensus::Leadership& leadership, std::uint64_t monotonic_ns) {
@@ -402,6 +422,14 @@ void GroupMachine::ReadTxn(const Identity& who, const TxnRequest& request,
   if (reads.missing.empty()) return done(std::move(response));
   Answer<TxnResponse>([this, who, request](store::ReadSet* set) { return ReadTxnWith(who, request, set); },
                       std::make_shared<store::ReadSet>(std::move(reads)), 1, std::move(done));
+}
+
+void GroupMachine::ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) {
+  store::ReadSet reads;
+  Result<PartReply> reply = participant().Answer(who, query, &reads);
+  if (reads.missing.empty()) return done(std::move(reply));
+  Answer<PartReply>([this, who, query](store::ReadSet* set) { return participant().Answer(who, query, set); },
+                    std::make_shared<store::ReadSet>(std::move(reads)), 1, std::move(done));
 }
 
 void GroupMachine::ReadHash(Revision at, std::function<void(Result<HashKv>)> done) {

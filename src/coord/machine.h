@@ -7,7 +7,8 @@
 // Invariants:
 //  1. Deterministic: the same entries give the same tables, hash and outcomes on every member and in every life.
 //  2. Every operation passes Admission (coord/admission.h) first.
-//  3. A command is executed whole or refused whole; a refused one changes no table but time, and its session's turn.
+//  3. A command is executed whole or refused whole; a refused one changes no table but time, its session's turn, and
+//  its claim on keys that a transaction holds.
 //  4. A revision is taken exactly when a command makes at least one record, one when it changes znodes, and one for
 //  each ticket and token of a lock.
 #pragma once
@@ -35,6 +36,9 @@
 
 namespace quorate::coord {
 
+namespace across {
+class Participant;
+}
 namespace consul {
 class Feed;
 }
@@ -82,7 +86,7 @@ class Machine : public replica::StateMachine {
   static std::unique_ptr<Machine> Make(MachineOptions options, store::Engine& engine);
 
   // ---- reads of this member's state (linearizable after a ReadBarrier, serializable without) ----
-  // The first three answer from inside the call when everything they read is in memory, and otherwise later, on the
+  // The first four answer from inside the call when everything they read is in memory, and otherwise later, on the
   // executor, once it was read from the disk; revision() is then that of the answer.
   // `who` must be allowed to when the answer is made.
   virtual void ReadRange(const Identity& who, const RangeRequest& request,
@@ -90,6 +94,7 @@ class Machine : public replica::StateMachine {
   // REQUIRES IsReadOnly(request)
   virtual void ReadTxn(const Identity& who, const TxnRequest& request,
                        std::function<void(Result<TxnResponse>)> done) = 0;
+  virtual void ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) = 0;
   virtual void ReadHash(Revision at, std::function<void(Result<HashKv>)> done) = 0;  // 0 = latest
   // Whether a command, proposed now, would read more than one command may (coord/kv/kv_executor.h). Apply checks again.
   virtual Status CheckReadBytes(const CommandBody& body) const = 0;
@@ -119,6 +124,7 @@ class Machine : public replica::StateMachine {
   virtual const Auth& auth() const = 0;
   virtual const Access& access() const = 0;
   virtual const SpaceTable& spaces() const = 0;
+  virtual const across::Participant& participant() const = 0;
   // The user of a token that is good now, by this member's idea of cluster time; null: it is not.
   virtual const Tokens::Token* FindToken(LogIndex index, std::string_view secret_digest) const = 0;
   virtual std::uint64_t TokenLifeLeftMs(const Tokens::Token& token) const = 0;

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "coord/errors.h"
+#include "coord/txn/participant.h"
 
 namespace quorate::coord {
 namespace {
@@ -90,11 +91,28 @@ void MachineBackend::Read(const RequestContext& context, Query query, std::funct
   if (const auto* call = std::get_if<NodeCall>(&query); call != nullptr && calls_.contains(call->method)) {
     return calls_.at(call->method)(context, call->request, AtRevision<std::string>(std::move(done)));
   }
+  if (!machine().participant().idle()) return ReadWhenFree(context, std::move(query), std::move(done));
+  ReadNow(context.who, std::move(query), std::move(done));
+}
+
+void MachineBackend::ReadWhenFree(const RequestContext& context, Query&& query, DoneReading&& done) {
+  const Result<Identity> who = Identify(context.who);
+  if (!who.ok()) return done(who.status());
+  const std::vector<across::AttemptId> holders = machine().participant().ObstaclesOf(*who, query);
+  if (holders.empty()) return ReadNow(*who, std::move(query), std::move(done));
+  WaitFor(holders, context.deadline_ns, machine().participant().HeldBy(holders.back()),
+          [this, shown = context.who, query = std::move(query), done = std::move(done)](const Status& free) mutable {
+            if (!free.ok()) return done(free);
+            ReadNow(shown, std::move(query), std::move(done));
+          });
+}
+
+void MachineBackend::ReadNow(const Credential& shown, Query&& query, DoneReading&& done) {
   const auto run = [&](const Identity& who) {
     std::visit([&](auto& asked) { Run(who, std::move(asked), std::move(done)); }, query);
   };
-  if (const auto* known = std::get_if<Identity>(&context.who)) return run(*known);  // mostly nobody
-  const Result<Identity> who = Identify(context.who);
+  if (const auto* known = std::get_if<Identity>(&shown)) return run(*known);  // mostly nobody
+  const Result<Identity> who = Identify(shown);
   who.ok() ? run(*who) : done(who.status());
 }
 
@@ -134,6 +152,10 @@ void MachineBackend::Run(const Identity& who, RangeQuery&& query, DoneReading&& 
 
 void MachineBackend::Run(const Identity& who, TxnQuery&& query, DoneReading&& done) {
   machine().ReadTxn(who, query.txn, AtRevision<TxnResponse>(std::move(done)));
+}
+
+void MachineBackend::Run(const Identity& who, PartQuery&& query, DoneReading&& done) {
+  machine().ReadPart(who, query, AtRevision<PartReply>(std::move(done)));
 }
 
 void MachineBackend::Run(const Identity&, HashQuery&& query, DoneReading&& done) {

@@ -17,6 +17,10 @@
 
 namespace quorate::coord {
 
+namespace across {
+struct AttemptId;
+}
+
 class MachineBackend : public Backend {
  public:
   void Propose(const RequestContext& context, Command command, std::function<void(Result<CommandOutcome>)> done) final;
@@ -41,6 +45,11 @@ class MachineBackend : public Backend {
   // `who`: as of now.
   virtual void ProposeAs(const Identity& who, const RequestContext& context, Command&& command, Done&& done) = 0;
   virtual void Post(std::function<void()> task) = 0;
+  // `go` once these transactions have ended, or with `why`.
+  virtual void WaitFor(const std::vector<across::AttemptId>& /*holders*/, std::uint64_t /*deadline_ns*/,
+                       const Status& why, const std::function<void(Status)>& go) {
+    go(why);
+  }
   // It is good, and a tenth of its life of `ttl_ms` has passed: it is to be prolonged.
   virtual void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) = 0;
 
@@ -70,6 +79,9 @@ class MachineBackend : public Backend {
   static Result<AnswerBody> Look(const Identity& who, const NodeCall& unserved);
   std::string RestOf(const RangeQuery& query);  // where a part of it ends; empty: it is all of it
   using DoneReading = std::function<void(Result<Answer>)>;
+  void ReadNow(const Credential& shown, Query&& query, DoneReading&& done);
+  void ReadWhenFree(const RequestContext& context, Query&& query, DoneReading&& done);
+  void Run(const Identity& who, PartQuery&& query, DoneReading&& done);
   void Run(const Identity& who, RangeQuery&& query, DoneReading&& done);
   void Run(const Identity& who, TxnQuery&& query, DoneReading&& done);
   void Run(const Identity& who, HashQuery&& query, DoneReading&& done);

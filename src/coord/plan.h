@@ -55,6 +55,7 @@ class Plan {
   explicit Plan(const CommandBody& body) : Plan(body, RulesOf(body)) {}
   Plan(const CommandBody& body, const KindRules& kind) : body_(body), kind_(kind) {}
 
+  const CommandBody& body() const { return body_; }
   const KindRules& kind() const { return kind_; }
   // In all branches: which one is taken may be known only after keys were read.
   Touches touches() const;

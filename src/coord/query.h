@@ -32,6 +32,7 @@ struct RangeQuery {  // RangeAnswer
   RangeRequest range;
   PartLimits part;
   bool whole_or_nothing = false;  // what is longer than a part is not read at all
+  bool serializable = false;      // it does not wait for transactions across spaces
 };
 struct RangeAnswer {
   RangeResponse range;
@@ -39,6 +40,7 @@ struct RangeAnswer {
 };
 struct TxnQuery {  // TxnResponse. REQUIRES IsReadOnly(txn)
   TxnRequest txn;
+  bool serializable = false;
 };
 // How many bytes of values are read for it; of a command refused when that is more than one may.
 struct SizeQuery {  // std::uint64_t
@@ -98,11 +100,11 @@ struct PasswordInfo {
 
 using Query = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
                            StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
-                           TokenQuery, LocksQuery, AwaitTicket, StopAwaiting, NodeCall>;
+                           TokenQuery, LocksQuery, AwaitTicket, StopAwaiting, NodeCall, PartQuery>;
 using AnswerBody =
     std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv, std::optional<LeaseInfo>, LeaseIds,
                  std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo,
-                 LockList, TicketState, std::string>;
+                 LockList, TicketState, std::string, PartReply>;
 struct Answer {
   Revision revision = 0;  // the store's when it was read: what a response header carries
   AnswerBody body;

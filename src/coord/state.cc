@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "coord/consul/store.h"
+#include "coord/txn/participant.h"
 
 namespace quorate::coord {
 namespace {
@@ -44,7 +45,8 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       consul(std::make_shared<consul::Store>(tables)),
       auth(tables),
       access(auth, sessions, fencing),
-      admission(options.group, spaces.charter(), access, alarms, level, sessions),
+      participant(std::make_shared<across::Participant>(*this)),
+      admission(options.group, spaces.charter(), access, alarms, level, sessions, *participant),
       kv(*timeline, sessions, fencing) {}
 
 Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store::Engine& engine) {

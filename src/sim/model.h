@@ -106,7 +106,7 @@ class Model {
   coord::CommandOutcome Run(const Body& body);
 
   template <class Body>
-    requires(coord::SpaceKinds::kHas<Body>)
+    requires(coord::SpaceKinds::kHas<Body> || coord::TransactionKinds::kHas<Body>)
   coord::CommandOutcome Run(const Body&) {
     return {};  // sim/fleet judges these by what follows from them
   }

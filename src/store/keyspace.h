@@ -95,6 +95,9 @@ class Keyspace {
   // Of a live key; nothing of it is ever cold.
   virtual bool Exists(std::string_view key) const = 0;
   virtual std::optional<KeyValue> GetMeta(std::string_view key) const = 0;  // without the value and the model's own
+  // Whether a key of the range was written or deleted after `since`, or may have been: compaction takes tombstones.
+  // Independent of how far the removal is.
+  virtual bool ChangedSince(std::string_view key, std::string_view end, Revision since) const = 0;
   // Bytes of the records that a read of the range at `at` would bring into memory.
   virtual std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at = 0,
                                std::int64_t limit = 0) const = 0;

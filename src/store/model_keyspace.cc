@@ -77,6 +77,17 @@ RangeResult ModelKeyspace::Range(std::string_view key, std::string_view end, con
   return result;
 }
 
+bool ModelKeyspace::ChangedSince(std::string_view key, std::string_view end, Revision since) const {
+  if (since >= revision()) return since > revision();
+  if (since < compact_revision() && !(end.empty() && Exists(key))) return true;
+  bool changed = false;
+  parts_.index.ForEach(key, end, [&](const KeyHistory& history) {
+    changed = history.newest().revision > since;
+    return !changed;
+  });
+  return changed;
+}
+
 std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const {
   std::uint64_t bytes = 0;
   std::int64_t count = 0;

@@ -33,6 +33,7 @@ class ModelKeyspace final : public Keyspace {
     if (history == nullptr || !history->alive()) return std::nullopt;
     return KeyOnly(*history, history->newest(), nullptr);
   }
+  bool ChangedSince(std::string_view key, std::string_view end, Revision since) const override;
   std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const override;
   std::string StopOf(std::string_view key, std::string_view end, std::size_t max_keys,
                      std::uint64_t max_bytes) const override;

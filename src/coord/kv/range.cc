@@ -124,18 +124,20 @@ std::int64_t LimitOfReading(const RangeRequest& request) {
 
 RangeResponse ExecuteRange(const store::Keyspace& keys, const RangeRequest& request, store::ReadSet* reads,
                            store::ReadBudget* budget) {
-  const Order order = request.order == Order::kNone && request.target != Target::kKey ? Order::kAscend : request.order;
-  const bool sorted = order != Order::kNone && !(request.target == Target::kKey && order == Order::kAscend);
-  const bool bounded = HasRevisionBounds(request);
-  const bool limited = request.limit > 0 && request.limit < std::numeric_limits<std::int64_t>::max();
-
   store::RangeOptions options;
   options.revision = std::max<Revision>(request.revision, 0);
   options.limit = LimitOfReading(request);
   options.keys_only = request.keys_only && request.target != Target::kValue;
   options.count_only = request.count_only;
   options.budget = budget;
-  store::RangeResult range = keys.Range(request.key, request.end, options, reads);
+  return ShapeRange(request, keys.Range(request.key, request.end, options, reads));
+}
+
+RangeResponse ShapeRange(const RangeRequest& request, store::RangeResult range) {
+  const Order order = request.order == Order::kNone && request.target != Target::kKey ? Order::kAscend : request.order;
+  const bool sorted = order != Order::kNone && !(request.target == Target::kKey && order == Order::kAscend);
+  const bool bounded = HasRevisionBounds(request);
+  const bool limited = request.limit > 0 && request.limit < std::numeric_limits<std::int64_t>::max();
 
   RangeResponse response;
   response.count = range.count;
@@ -146,7 +148,7 @@ RangeResponse ExecuteRange(const store::Keyspace& keys, const RangeRequest& requ
     response.kvs.resize(static_cast<std::size_t>(request.limit));
     response.more = true;
   }
-  if (request.keys_only && !options.keys_only) {
+  if (request.keys_only && request.target == Target::kValue) {
     for (KeyValue& kv : response.kvs) kv.value = Bytes();
   }
   return response;

@@ -20,6 +20,9 @@ Status CheckRevision(const store::Keyspace& keys, Revision revision);
 RangeResponse ExecuteRange(const store::Keyspace& keys, const RangeRequest& request, store::ReadSet* reads,
                            store::ReadBudget* budget = nullptr);
 
+// Its second half: bounds, order and limit, of what was read.
+RangeResponse ShapeRange(const RangeRequest& request, store::RangeResult range);
+
 // How many keys of the range ExecuteRange reads at most; 0 = all.
 std::int64_t LimitOfReading(const RangeRequest& request);
 

@@ -2,6 +2,7 @@
 
 #include "coord/execution.h"
 #include "coord/plan.h"
+#include "coord/txn/participant.h"
 
 namespace quorate::coord {
 namespace {
@@ -65,7 +66,11 @@ Result<LeaseRenewResponse> Execute(const LeaseRenewRequest& renew, const Executi
   return run.state.sessions.Renew(renew, run.now_ns());
 }
 
-Result<ExpireResponse> Execute(const ExpireRequest& expire, const Execution& run) {
+Result<ExpireResponse> Execute(const ExpireRequest& due, const Execution& run) {
+  ExpireRequest expire = due;
+  if (across::Participant& participant = *run.state.participant; !participant.idle()) {
+    std::erase_if(expire.leases, [&](std::int64_t id) { return !participant.AdmitExpiry(id); });
+  }
   for (const std::int64_t id : expire.leases) {
     if (run.state.guards.empty() || !run.state.sessions.IsOverdue(id, run.now_ns())) continue;
     run.state.fencing.OnKeysExpire(run.envelope, id, run.state.sessions.KeysOf(id));

@@ -7,7 +7,10 @@ namespace quorate::coord {
 std::vector<Command> Expiry::Due(const Sessions& sessions, std::uint64_t now_ns, std::uint64_t monotonic_ns) {
   const auto& deadlines = sessions.deadlines();
   if (deadlines.empty() || deadlines.begin()->at_ns > now_ns) return {};
-  if (*deadlines.begin() <= asked_ && monotonic_ns >= from_first_at_ns_ + kRetryNs) asked_ = {};
+  if (*deadlines.begin() <= asked_ && monotonic_ns >= from_first_at_ns_ + retry_ns_) {
+    asked_ = {};
+    retry_ns_ = kRetryNs;
+  }
   const bool from_first = asked_ == Sessions::Deadline{};
 
   ExpireRequest request;

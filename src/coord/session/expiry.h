@@ -22,14 +22,17 @@ class Expiry {
   static constexpr std::size_t kLeasesMax = 50;  // per command: about half a millisecond's work
   static constexpr std::size_t kKeysMax = 500;   // deleted by one command, unless one lease alone has more
   static constexpr std::uint64_t kRetryNs = 3'000'000'000;
+  static constexpr std::uint64_t kHurriedNs = 200'000'000;
 
   // `now_ns` is cluster time.
   std::vector<Command> Due(const Sessions& sessions, std::uint64_t now_ns, std::uint64_t monotonic_ns);
-  void Reset() { asked_ = {}; }  // leadership began
+  void Reset() { asked_ = {}; }             // leadership began
+  void Hurry() { retry_ns_ = kHurriedNs; }  // a transaction has kept one from ending
 
  private:
   Sessions::Deadline asked_;            // everything up to here was asked for
   std::uint64_t from_first_at_ns_ = 0;  // when all were asked for last
+  std::uint64_t retry_ns_ = kRetryNs;
 };
 
 }  // namespace quorate::coord

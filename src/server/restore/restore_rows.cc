@@ -75,7 +75,7 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
     const bool replaced = compacted_ && meta && row.key == store::kCompactRevisionKey;
     const bool leader = IsOf(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
     if (replaced || leader || IsOfGrants(row) || IsOf(row, Table::kMembership) || IsOf(row, Table::kAlarm) ||
-        IsOf(row, Table::kToken)) {
+        IsOf(row, Table::kToken) || IsOf(row, Table::kIntent)) {
       hash_change_ -= HashOf(row);
       continue;
     }

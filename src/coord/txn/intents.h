@@ -1,0 +1,54 @@
+// Intents: the attempts that a space has heard of and not forgotten, and what those hold that are prepared.
+//
+// Owned by Participant. Thread rule: the owner's thread. A view of rows of kIntent.
+// Invariant: an attempt that is forgotten is at or below its node's mark, so that it is never taken for a new one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "base/bytes.h"
+#include "coord/txn/hold_index.h"
+
+namespace quorate::coord {
+class Tables;
+}
+
+namespace quorate::coord::across {
+
+class Intents {
+ public:
+  struct Kept : Intent {
+    Bytes row;
+  };
+
+  explicit Intents(Tables& tables) : tables_(tables) {}
+  bool Load(std::string_view key, std::string_view row);  // false: it is none of these
+
+  void Put(Intent intent);
+  void Erase(AttemptId attempt);
+  void Forget(AttemptId attempt);
+
+  const Intent* Find(const AttemptId& attempt) const;
+  const Intent* HolderOf(const std::string& id) const;
+  Standing StandingOf(const AttemptId& attempt) const;
+  const std::map<AttemptId, Kept>& all() const { return all_; }
+  const HoldIndex& held() const { return held_; }
+  std::size_t prepared() const { return prepared_; }
+  bool full() const;
+
+ private:
+  void Index(const Kept& kept);
+  void Unindex(const Kept& kept);
+
+  Tables& tables_;
+  std::map<AttemptId, Kept> all_;
+  std::map<ReplicaId, AttemptId> marks_;
+  HoldIndex held_;
+  std::size_t prepared_ = 0;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace quorate::coord::across

@@ -1,0 +1,96 @@
+#include "coord/txn/messages.h"
+
+#include "coord/rows.h"
+
+namespace quorate::coord {
+
+template <>
+inline constexpr auto kFields<across::AttemptId> =
+    std::tuple(&across::AttemptId::node, &across::AttemptId::incarnation, &across::AttemptId::number);
+template <>
+inline constexpr auto kFields<across::Standing> =
+    std::tuple(&across::Standing::stage, &across::Standing::compares_hold, &across::Standing::can_first,
+               &across::Standing::can_second, &across::Standing::sealed, &across::Standing::lost);
+template <>
+inline constexpr auto kFields<across::Move> =
+    std::tuple(&across::Move::verb, &across::Move::outcome, &across::Move::lost);
+template <>
+inline constexpr auto kFields<across::Terms> = std::tuple(
+    &across::Terms::attempt, &across::Terms::way, &across::Terms::groups, &across::Terms::id, &across::Terms::made_ms,
+    &across::Terms::digest, &across::Terms::patient, &across::Terms::compares_failed);
+template <>
+inline constexpr auto kFields<across::BranchAnswer> =
+    std::tuple(&across::BranchAnswer::code, &across::BranchAnswer::refusal, &across::BranchAnswer::responses);
+template <>
+inline constexpr auto kFields<across::Vote> =
+    std::tuple(&across::Vote::standing, &across::Vote::repeated, &across::Vote::unchanged, &across::Vote::revision,
+               &across::Vote::first, &across::Vote::second);
+template <>
+inline constexpr auto kFields<across::Step> =
+    std::tuple(&across::Step::attempt, &across::Step::move, &across::Step::record);
+template <>
+inline constexpr auto kFields<across::Settled> = std::tuple(&across::Settled::standing, &across::Settled::revision);
+template <>
+inline constexpr auto kFields<across::Hold> =
+    std::tuple(&across::Hold::of, &across::Hold::alone, &across::Hold::key, &across::Hold::end);
+template <>
+inline constexpr auto kFields<across::Question> = std::tuple(&across::Question::part, &across::Question::since);
+template <>
+inline constexpr auto kFields<across::Held> =
+    std::tuple(&across::Held::terms, &across::Held::since_ms, &across::Held::keys);
+template <>
+inline constexpr auto kFields<across::TurnedAway> = std::tuple(&across::TurnedAway::by, &across::TurnedAway::command);
+template <>
+inline constexpr auto kFields<across::Change> =
+    std::tuple(&across::Change::erases, &across::Change::key, &across::Change::value_or_end, &across::Change::lease);
+template <>
+inline constexpr auto kFields<across::Branch> = std::tuple(&across::Branch::changes, &across::Branch::responses);
+template <>
+inline constexpr auto kFields<across::Intent> =
+    std::tuple(&across::Intent::terms, &across::Intent::standing, &across::Intent::index, &across::Intent::since_ms,
+               &across::Intent::revision, &across::Intent::holds, &across::Intent::first, &across::Intent::second);
+template <>
+inline constexpr auto kFields<across::Claim> =
+    std::tuple(&across::Claim::serial, &across::Claim::from_ns, &across::Claim::until_ns, &across::Claim::holds);
+template <>
+inline constexpr auto kFields<across::KeptOutcome> =
+    std::tuple(&across::KeptOutcome::digest, &across::KeptOutcome::succeeded, &across::KeptOutcome::compares_hold,
+               &across::KeptOutcome::revision, &across::KeptOutcome::responses);
+template <>
+inline constexpr auto kFields<across::OutcomeBounds> =
+    std::tuple(&across::OutcomeBounds::forgotten, &across::OutcomeBounds::oldest_ms, &across::OutcomeBounds::newest_ms);
+
+namespace across {
+
+using coord::DecodeField;  // for the elements of lists, which are looked up where their type is
+using coord::EncodeField;
+
+template <class Message>
+std::string Codec<Message>::Encode(const Message& message) {
+  constexpr std::size_t kUsualBytes = 256;
+  Writer out(kUsualBytes);
+  out.Put8(kFieldsRowVersion);
+  EncodeField(message, &out);
+  return std::move(out).Take();
+}
+
+template <class Message>
+std::optional<Message> Codec<Message>::Decode(std::string_view bytes) {
+  return DecodeFieldsRow<Message>(bytes);
+}
+
+template struct Codec<AttemptId>;
+template struct Codec<Terms>;
+template struct Codec<Vote>;
+template struct Codec<std::vector<Step>>;
+template struct Codec<std::vector<Settled>>;
+template struct Codec<Question>;
+template struct Codec<std::vector<Held>>;
+template struct Codec<TurnedAway>;
+template struct Codec<Intent>;
+template struct Codec<Claim>;
+template struct Codec<KeptOutcome>;
+template struct Codec<OutcomeBounds>;
+
+}  // namespace across
+}  // namespace quorate::coord

@@ -1,0 +1,153 @@
+// What is said to a space about transactions across spaces, what it answers, and what it keeps of them.
+//
+// For coord/txn, host/ and fleet/txn. Plain values, no thread rule. Terms, steps and rows are on disk.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/ids.h"
+#include "coord/kv/types.h"
+#include "coord/txn/standing.h"
+
+namespace quorate::coord::across {
+
+// Those of one node rise.
+struct AttemptId {
+  ReplicaId node = {};
+  Incarnation incarnation = {};
+  std::uint64_t number = 0;
+  auto operator<=>(const AttemptId&) const = default;
+};
+
+// What decides.
+enum class Way : std::uint8_t {
+  kAlone = 1,    // there is no other space: it runs at once
+  kVotes = 2,    // the votes themselves
+  kClassic = 3,  // what the first space logs
+  kRecord = 4,   // a record of the ledger (txn/ledger.h)
+};
+
+struct Terms {
+  AttemptId attempt = {};
+  Way way = Way::kVotes;
+  std::vector<GroupId> groups = {};  // ascending
+  std::string id = {};               // the client's
+  std::uint64_t made_ms = 0;         // of the id; 0: no outcome is kept
+  std::uint64_t digest = 0;          // of all parts
+  bool patient = false;              // it waits for held keys, since it holds none in later spaces
+  bool compares_failed = false;      // in an earlier space
+};
+
+struct BranchAnswer {
+  std::uint32_t code = 0;  // a StatusCode: it cannot run
+  std::string refusal = {};
+  std::string responses = {};  // EncodeResponses; empty: they were not kept
+};
+struct Vote {
+  Standing standing = {};  // committed: it was alone, or is a repeat
+  bool repeated = false;
+  bool unchanged = false;  // of a Question with `since`; nothing else is said then
+  Revision revision = 0;
+  BranchAnswer first = {}, second = {};
+};
+
+struct Step {
+  AttemptId attempt;
+  Move move;
+  std::string record = {};  // in the place of the attempt: the id of a part that a record decides
+};
+struct Settled {
+  Standing standing;
+  Revision revision = 0;  // of a committed part
+};
+
+struct Hold {
+  enum class Of : std::uint8_t { kKeys = 1, kLock = 2, kSession = 3, kId = 4 };
+  Of of = Of::kKeys;
+  bool alone = false;
+  std::string key;
+  std::string end = {};  // as in RangeRequest
+};
+using Holds = std::vector<Hold>;
+
+// Of a part that only reads, for a Vote. Without a part, for the oldest of what is Held.
+struct Question {
+  std::string part = {};  // a PreparePart
+  Revision since = 0;
+};
+struct Held {
+  Terms terms;
+  std::int64_t since_ms = 0;
+  Holds keys = {};
+};
+
+// The body of a command's outcome when it was refused for what is held, and may wait: so nobody keeps a copy before.
+struct TurnedAway {
+  AttemptId by;
+  std::string command;
+};
+
+// ---- rows
+
+struct Change {
+  bool erases = false;
+  std::string key;
+  std::string value_or_end;
+  std::int64_t lease = 0;
+};
+struct Branch {
+  std::vector<Change> changes = {};
+  std::string responses = {};
+};
+struct Intent {
+  Terms terms = {};
+  Standing standing = {};
+  LogIndex index = {};  // of the entry that made it
+  std::int64_t since_ms = 0;
+  Revision revision = 0;  // once it is committed
+  // While it is prepared:
+  Holds holds = {};
+  Branch first = {}, second = {};
+};
+struct Claim {
+  std::uint64_t serial = 0;
+  std::uint64_t from_ns = 0, until_ns = 0;  // cluster time
+  Holds holds = {};
+};
+struct KeptOutcome {
+  std::uint64_t digest = 0;
+  bool succeeded = false, compares_hold = false;
+  Revision revision = 0;
+  std::string responses;
+};
+struct OutcomeBounds {
+  std::string forgotten;        // the key of the last row that was
+  std::uint64_t oldest_ms = 0;  // of the rows' ids; 0: there are none
+  std::uint64_t newest_ms = 0;  // at most
+};
+
+// For the types that messages.cc names. Nothing: the bytes are no such thing.
+template <class Message>
+struct Codec {
+  static std::string Encode(const Message& message);
+  static std::optional<Message> Decode(std::string_view bytes);
+};
+template <class Message>
+std::string Encode(const Message& message) {
+  return Codec<Message>::Encode(message);
+}
+template <class Message>
+std::optional<Message> Decode(std::string_view bytes) {
+  return Codec<Message>::Decode(bytes);
+}
+
+std::string EncodeResponses(const std::vector<ResponseOp>& responses);  // never empty
+// Keys that the transaction itself has written get the revision `written`.
+std::optional<std::vector<ResponseOp>> DecodeResponses(std::string_view bytes, Revision written);
+
+}  // namespace quorate::coord::across

@@ -1,0 +1,21 @@
+// What a command or a part needs to be free of other transactions, as holds.
+//
+// For coord/txn. Deterministic; thread rule: the state's. A part holds what its vote rests on: keys, the sessions that
+// it attaches keys to, the locks whose tokens it shows, and its id.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "coord/command.h"
+#include "coord/txn/messages.h"
+
+namespace quorate::coord::across {
+
+Holds NeedsOf(const State& state, const CommandBody& plain);
+Holds NeedsOf(const State& state, const TxnRequest& txn);
+Holds NeedsOfEnding(const State& state, std::int64_t session);
+// `may_succeed`: else it needs nothing for `success`.
+Holds NeedsOf(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed);
+
+}  // namespace quorate::coord::across

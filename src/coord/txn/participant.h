@@ -1,0 +1,68 @@
+// Participant: what one space keeps for transactions across spaces, and who has to wait for them.
+//
+// Owned by State; asked by Admission and Machine, looked at by host/ and fleet/txn. Thread rule: the owner's thread.
+//
+// Invariants:
+//  1. Between a part's vote and its end nothing changes that it holds (coord/txn/needs.h). So its end cannot fail.
+//  2. Apply never waits: who meets a hold is refused with Reason::kHeld, and leaves nothing but a claim.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coord/query.h"
+#include "coord/txn/claims.h"
+#include "coord/txn/intents.h"
+#include "coord/txn/outcomes.h"
+
+namespace quorate::coord::across {
+
+class Participant {
+ public:
+  explicit Participant(State& state);  // reads kIntent and kDedup; of `state` it needs the tables only by then
+
+  // Nothing needs to be asked then. Every command and every read passes here.
+  bool idle() const { return intents_.prepared() == 0 && claims_.empty(); }
+
+  // ---- commands
+  bool CanExecute(const CommandBody& body, const Outcomes::Loaded& loaded);  // without the disk; else that is read
+  bool IsRepeat(const CommandBody& body) const;
+  Status AdmitPlain(const CommandBody& body);
+  Status AdmitPart(const Terms& terms, const Holds& needs);
+  bool AdmitExpiry(std::int64_t session);
+  void DropClaimOf(const Terms& terms);
+  // Of the command that was just refused: whom it may wait for.
+  std::optional<AttemptId> TakeObstacle() { return std::exchange(obstacle_, std::nullopt); }
+
+  // ---- reads. One that is linearizable waits for those that hold its keys when it comes: they may be committed.
+  std::vector<AttemptId> ObstaclesOf(const Identity& who, const Query& query) const;
+  bool IsInTheWay(const AttemptId& obstacle) const;
+  Status HeldBy(const AttemptId& intent) const;
+  Result<PartReply> Answer(const Identity& who, const PartQuery& query, store::ReadSet* reads) const;
+
+  bool needed() const;  // by another space, to learn an outcome
+  Intents& intents() { return intents_; }
+  const Intents& intents() const { return intents_; }
+  Claims& claims() { return claims_; }
+  Outcomes& outcomes() { return outcomes_; }
+  const Outcomes& outcomes() const { return outcomes_; }
+
+ private:
+  Status Admit(const Holds& needs);
+  std::uint64_t now_ns() const;
+
+  const State& state_;
+  Intents intents_;
+  Claims claims_;
+  Outcomes outcomes_;
+  std::optional<AttemptId> obstacle_;
+};
+
+// Writes the branch as one revision, and keeps the outcome. Returns the space's revision.
+Revision CommitBranch(const Terms& terms, const Branch& branch, bool succeeded, bool compares_hold,
+                      const Execution& run);
+
+}  // namespace quorate::coord::across

@@ -1,0 +1,102 @@
+// What a Participant says without the log.
+#include <algorithm>
+
+#include "coord/fields.h"
+#include "coord/state.h"
+#include "coord/txn/needs.h"
+#include "coord/txn/participant.h"
+#include "coord/txn/rehearsal.h"
+#include "coord/txn/texts.h"
+
+namespace quorate::coord::across {
+namespace {
+
+constexpr std::size_t kListedPartsMax = 256;
+constexpr std::size_t kListedKeysMax = 16;
+constexpr std::size_t kListedKeyBytesMax = 256;
+
+Result<PreparePart> ReadablePart(const State& state, const Identity& who, const Question& question) {
+  const Bytes memory = Bytes::Copy(question.part);
+  BodyReader in(memory);
+  PreparePart part;
+  DecodeBody(&in, &part);
+  if (!in.Done() || !IsReadOnly(*part.request)) return errors::NoPartMessage();
+  RETURN_IF_ERROR(state.admission.JudgeRead(who, *part.request));
+  for (const Unchanged& range : part.unchanged) RETURN_IF_ERROR(state.access.CheckRead(who, range.key, range.end));
+  return part;
+}
+
+// Who is going to be refused needs nothing, and so learns of no transaction.
+Holds NeedsOfRead(const State& state, const Identity& who, const Query& query) {
+  if (const auto* asked = std::get_if<RangeQuery>(&query)) {
+    const RangeRequest& range = asked->range;
+    if (asked->serializable || range.revision > 0 || !state.admission.JudgeRead(who, range).ok()) return {};
+    return {{Hold::Of::kKeys, false, range.key, range.end}};
+  }
+  if (const auto* asked = std::get_if<TxnQuery>(&query)) {
+    return asked->serializable || !state.admission.JudgeRead(who, asked->txn).ok() ? Holds()
+                                                                                   : NeedsOf(state, asked->txn);
+  }
+  if (const auto* lease = std::get_if<LeaseQuery>(&query)) {
+    return lease->with_keys && state.access.CheckLeaseKeys(who, lease->id).ok() ? NeedsOfEnding(state, lease->id)
+                                                                                : Holds();
+  }
+  const auto* asked = std::get_if<PartQuery>(&query);
+  if (asked == nullptr) return {};
+  const Result<PreparePart> part = ReadablePart(state, who, Decode<Question>(asked->bytes).value_or(Question()));
+  return part.ok() ? NeedsOf(state, *part, {}, true) : Holds();
+}
+
+std::vector<Held> OldestHeld(const Intents& intents) {
+  std::vector<const Intent*> prepared;
+  for (const auto& [attempt, intent] : intents.all()) {
+    if (intent.standing.stage == Stage::kPrepared) prepared.push_back(&intent);
+  }
+  std::ranges::sort(prepared, {}, &Intent::index);
+  prepared.resize(std::min(prepared.size(), kListedPartsMax));
+  std::vector<Held> all;
+  for (const Intent* intent : prepared) {
+    Holds& keys = all.emplace_back(Held{intent->terms, intent->since_ms}).keys;
+    for (const Hold& hold : intent->holds) {
+      if (hold.of != Hold::Of::kKeys || keys.size() == kListedKeysMax) continue;
+      const Hold shown{hold.of, hold.alone, hold.key.substr(0, kListedKeyBytesMax),
+                       hold.end.substr(0, kListedKeyBytesMax)};
+      const auto same =
+          std::ranges::find_if(keys, [&](const Hold& one) { return one.key == shown.key && one.end == shown.end; });
+      (same == keys.end() ? keys.emplace_back(shown) : *same).alone |= hold.alone;
+    }
+  }
+  return all;
+}
+
+}  // namespace
+
+std::vector<AttemptId> Participant::ObstaclesOf(const Identity& who, const Query& query) const {
+  if (QUORATE_BUG(across_read_passes_hold)) return {};
+  return intents_.held().AtOddsWith(NeedsOfRead(state_, who, query));
+}
+
+Result<PartReply> Participant::Answer(const Identity& who, const PartQuery& query, store::ReadSet* reads) const {
+  const std::optional<Question> question = Decode<Question>(query.bytes);
+  if (!question) return errors::NoPartMessage();
+  if (question->part.empty()) {
+    RETURN_IF_ERROR(state_.access.CheckAdmin(who));
+    return PartReply{Encode(OldestHeld(intents_))};
+  }
+  const Result<PreparePart> part = ReadablePart(state_, who, *question);
+  RETURN_IF_ERROR(part.status());
+  const store::Keyspace& keys = state_.timeline->keyspace(store::Model::kEtcd);
+  // A lock's release takes no revision, so nobody can tell that there was none.
+  const auto changed = [&](const Hold& read) {
+    return read.of != Hold::Of::kKeys || keys.ChangedSince(read.key, read.end, question->since);
+  };
+  if (question->since != 0 && std::ranges::none_of(NeedsOf(state_, *part, {}, true), changed)) {
+    return PartReply{Encode(Vote{.unchanged = true})};
+  }
+  RETURN_IF_ERROR(CheckPart(state_, *part));
+  const bool hold = ComparesOfPartHold(state_, *part, reads);
+  const Rehearsed first = hold ? Rehearse(state_, *part->request, true, reads) : Rehearsed();
+  return PartReply{Encode(VoteOf(hold, first, Rehearse(state_, *part->request, false, reads), keys.revision()))};
+}
+
+}  // namespace quorate::coord::across

@@ -1,0 +1,26 @@
+// Rehearsal: a part's branches, run without writing. It gives what each would answer, and its writes in a form that
+// needs no reading and cannot fail. So a vote can answer the client, and neither compaction nor the disk matter later.
+//
+// For coord/txn. Deterministic; thread rule: the state's. The rules are those of coord/kv/kv_executor.h, but that what
+// the branch itself has written has the revision 0. While `reads` misses something, the result means nothing.
+#pragma once
+
+#include <vector>
+
+#include "coord/command.h"
+#include "coord/txn/messages.h"
+
+namespace quorate::coord::across {
+
+struct Rehearsed {
+  Status refusal = {};
+  Branch branch = {};
+  std::vector<Fence> shown = {};  // by its compares
+};
+
+Status CheckPart(const State& state, const PreparePart& part);  // the others REQUIRE it
+bool ComparesOfPartHold(const State& state, const PreparePart& part, store::ReadSet* reads);
+Rehearsed Rehearse(const State& state, const TxnRequest& request, bool succeeded, store::ReadSet* reads);
+Vote VoteOf(bool compares_hold, const Rehearsed& first, const Rehearsed& second, Revision revision);
+
+}  // namespace quorate::coord::across

@@ -1,0 +1,35 @@
+// The refusals of transactions across spaces. After Reason::kHeld the same request may succeed a moment later.
+// Plain functions, any thread.
+#pragma once
+
+#include <string>
+
+#include "coord/errors.h"
+
+namespace quorate::coord::errors {
+
+inline Status Held(const std::string& how) {
+  return Make(Reason::kHeld, StatusCode::kUnavailable, "quorate: " + how);
+}
+inline Status HeldBy(const std::string& id) {
+  return Held("what this request needs is held by transaction " + id + " (quorate dtx ls)");
+}
+inline Status AttemptOvertaken() {
+  return Held("the transaction took too long, and was aborted");
+}
+inline Status TransactionExpired(const std::string& id) {
+  return Status::FailedPrecondition("quorate: transaction " + id +
+                                    " is expired: what became of it is not known any more");
+}
+inline Status IdUsedOtherwise(const std::string& id) {
+  return {StatusCode::kAlreadyExists, "quorate: the id " + id + " was used for a transaction with other contents"};
+}
+inline Status PartReadsTooMuch() {
+  return Make(Reason::kReadsTooMuch, StatusCode::kResourceExhausted,
+              "quorate: a transaction reads at most 16 MiB of one space");
+}
+inline Status NoPartMessage() {
+  return Status::InvalidArgument("quorate: that is no message of a transaction");
+}
+
+}  // namespace quorate::coord::errors
