@@ -8,6 +8,7 @@
 #include "base/probe.h"
 #include "consensus/quorum/quorum.h"
 #include "coord/errors.h"
+#include "host/waiting.h"
 
 namespace quorate::host {
 namespace {
@@ -55,7 +56,7 @@ ReplicaId LeavingMember(const coord::CommandBody& body) {
 }  // namespace
 
 GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine,
-                           members::Present& present, env::Executor& executor,
+                           members::Present& present, env::Executor& executor, const env::Clock& clock,
                            std::function<std::vector<std::string>()> troubles, QuorumGuards& guards,
                            SnapshotDownloads& downloads)
     : told_(options.told),
@@ -67,6 +68,7 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
       machine_(machine),
       present_(present),
       executor_(executor),
+      clock_(clock),
       troubles_(std::move(troubles)),
       guards_(guards),
       downloads_(downloads),
@@ -127,10 +129,11 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
   if (cost == 0) return Submit(deadline_ns, std::move(command), std::move(done));
   // As etcd: whoever meets the limit raises the alarm, and the request that met it is refused.
   if (OverQuota(cost)) {
-    if (!std::holds_alternative<coord::WriteZnodes>(command.body)) {
+    if (!std::holds_alternative<coord::WriteZnodes>(command.body) &&
+        !std::holds_alternative<coord::PreparePart>(command.body)) {
       return RaiseNoSpace([done = std::move(done)] { done(coord::errors::NoSpace()); });
     }
-    RaiseNoSpace([] {});  // the alarm refuses it in its turn, which the session's next command waits for
+    RaiseNoSpace([] {});  // the alarm refuses it in its session's turn, and unless it is a repeat
   }
   Submit(deadline_ns, std::move(command), [this, done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
     if (outcome.ok() && outcome->status.ok() && OverQuota(0)) RaiseNoSpace([] {});  // several passed at once
@@ -175,9 +178,10 @@ void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   });
 }
 
-void GroupBackend::Submit(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
+void GroupBackend::Submit(std::uint64_t deadline_ns, coord::Command&& command, Done&& done, std::uint64_t limit_ns) {
   group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), deadline_ns,
-                 [kind = command.body.index(), done = std::move(done)](replica::ProposeResult&& result) {
+                 [this, deadline_ns, limit_ns, kind = command.body.index(),
+                  done = std::move(done)](replica::ProposeResult&& result) {
                    if (result.fate != replica::Fate::kApplied) {
                      done(FromFate(result.fate));
                      return;
@@ -186,9 +190,44 @@ void GroupBackend::Submit(std::uint64_t deadline_ns, coord::Command&& command, D
                    CHECK(outcome != nullptr) << "a command was executed without an outcome";
                    // A leader that is damaged may have put something else under this proposal's number.
                    if (outcome->kind != kind) return done(coord::errors::AnotherExecuted());
+                   if (!outcome->status.ok() && std::holds_alternative<coord::PartReply>(outcome->body)) {
+                     return SubmitWhenFree(deadline_ns, *outcome, done, limit_ns);
+                   }
                    outcome->index = result.index;
                    done(std::move(*outcome));
                  });
+}
+
+void GroupBackend::SubmitWhenFree(std::uint64_t deadline_ns, const coord::CommandOutcome& refused, Done done,
+                                  std::uint64_t limit_ns) {
+  auto turned = *coord::across::Decode<coord::across::TurnedAway>(std::get<coord::PartReply>(refused.body).bytes);
+  const Bytes command(std::move(turned.command));
+  if (limit_ns == 0) limit_ns = waiting().LimitFor(deadline_ns);
+  auto go = [this, deadline_ns, limit_ns, command, done = std::move(done)](const Status& free) mutable {
+    if (!free.ok()) return done(free);
+    coord::Command again = *coord::DecodeCommand(command);
+    again.envelope.leader = {};  // who leads now stamps it
+    Submit(deadline_ns, std::move(again), std::move(done), limit_ns);
+  };
+  waiting().Add(limit_ns, {{turned.by}, refused.status, std::move(go), command.size()});
+}
+
+void GroupBackend::WaitFor(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns,
+                           const Status& why, const std::function<void(Status)>& go) {
+  waiting().Add(waiting().LimitFor(deadline_ns), {holders, why, go});
+}
+
+Waiting& GroupBackend::waiting() {
+  if (!waiting_) waiting_ = std::make_shared<Waiting>(machine_, executor_, clock_);
+  return *waiting_;
+}
+
+void GroupBackend::OnApplied() {
+  if (waiting_) waiting_->LookSoon();
+}
+
+void GroupBackend::StopWaiting() {
+  waiting().Close();
 }
 
 bool GroupBackend::Leads() const {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "coord/machine_backend.h"
+#include "env/clock.h"
 #include "env/executor.h"
 #include "host/options.h"
 #include "host/quorum_guards.h"
@@ -23,11 +24,13 @@
 
 namespace quorate::host {
 
+class Waiting;
+
 class GroupBackend final : public coord::MachineBackend {
  public:
   GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine, members::Present& present,
-               env::Executor& executor, std::function<std::vector<std::string>()> troubles, QuorumGuards& guards,
-               SnapshotDownloads& downloads);
+               env::Executor& executor, const env::Clock& clock, std::function<std::vector<std::string>()> troubles,
+               QuorumGuards& guards, SnapshotDownloads& downloads);
   // Delivers what watches are due, soon.
   void PumpWatchesBy(std::function<void()> pump) { pump_watches_ = std::move(pump); }
   // For sinks that only pass events on to other threads: a delivery of many steps takes the next when `lag` is false.
@@ -37,6 +40,10 @@ class GroupBackend final : public coord::MachineBackend {
   bool asleep() const { return group_.status().asleep; }
   bool Leads() const;
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
+
+  // For the requests that wait for transactions across spaces.
+  void OnApplied();
+  void StopWaiting();
 
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
   void ResumeWatches() override { pump_watches_(); }
@@ -53,6 +60,8 @@ class GroupBackend final : public coord::MachineBackend {
   void ProposeAs(const coord::Identity& who, const coord::RequestContext& context, coord::Command&& command,
                  Done&& done) override;
   void Post(std::function<void()> task) override { executor_.Post(std::move(task)); }
+  void WaitFor(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns, const Status& why,
+               const std::function<void(Status)>& go) override;
   void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.Note(token, ttl_ms); }
 
   std::vector<coord::MemberInfo> KnownMembers() const;  // to the cluster
@@ -60,7 +69,11 @@ class GroupBackend final : public coord::MachineBackend {
   bool IsCapable(std::uint32_t level) const;
   void ProposeIfKnown(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void WhenCapable(std::uint64_t deadline_ns, coord::Command&& command, int turns, Done&& done);
-  void Submit(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
+  // `limit_ns`: until when it may wait for held keys; 0: it has not begun to.
+  void Submit(std::uint64_t deadline_ns, coord::Command&& command, Done&& done, std::uint64_t limit_ns = 0);
+  void SubmitWhenFree(std::uint64_t deadline_ns, const coord::CommandOutcome& refused, Done done,
+                      std::uint64_t limit_ns);
+  Waiting& waiting();
   void WhenGone(ReplicaId member, int turns, std::function<void()> done);
   bool OverQuota(std::uint64_t cost) const;
   void RaiseNoSpace(std::function<void()> done);
@@ -74,12 +87,14 @@ class GroupBackend final : public coord::MachineBackend {
   coord::Machine& machine_;
   members::Present& present_;
   env::Executor& executor_;
+  const env::Clock& clock_;
   const std::function<std::vector<std::string>()> troubles_;
   QuorumGuards& guards_;
   SnapshotDownloads& downloads_;
   TokenRenewals renewals_;
   std::function<void()> pump_watches_ = [] {};
   std::function<bool()> sinks_lag_;
+  std::shared_ptr<Waiting> waiting_;  // null until somebody has to
   bool raising_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -41,8 +41,8 @@ class GroupHostImpl final : public GroupHost {
     present_.emplace(*group_, surroundings_.on_present);
     guards_.emplace(self(), *group_, *machine_, surroundings_, [this] { return control_->CaughtUp(); });
     downloads_.emplace(Maker(), *group_, *machine_, node_.executor, node_.clock, surroundings_.open_etcd_file);
-    backend_.emplace(options_, *group_, *machine_, *present_, node_.executor, surroundings_.troubles, *guards_,
-                     *downloads_);
+    backend_.emplace(options_, *group_, *machine_, *present_, node_.executor, node_.clock, surroundings_.troubles,
+                     *guards_, *downloads_);
     reconfiguration_.emplace(self(), *control_);
     raiser_.emplace(options_, *backend_, node_.clock, [this] { return CommonFeatureLevel(); });
     if (options_.feature_level_delay_ns != 0)
@@ -68,6 +68,7 @@ class GroupHostImpl final : public GroupHost {
   }
 
   void Close() override {
+    backend_->StopWaiting();
     housekeeping_.reset();
     group_.reset();
   }
@@ -100,6 +101,7 @@ class GroupHostImpl final : public GroupHost {
     };
     options.on_applied = [this] {
       housekeeping_->OnApplied();
+      backend_->OnApplied();
       surroundings_.on_applied();
     };
     return options;

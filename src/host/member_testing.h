@@ -154,7 +154,8 @@ struct TestMember {
   Surroundings surroundings = Around();
   QuorumGuards guards{kSelf, group, *machine, surroundings, [this] { return caught_up; }};
   SnapshotDownloads downloads{{}, group, *machine, executor, clock, surroundings.open_etcd_file};
-  GroupBackend backend{OptionsOfThree(), group, *machine, present, executor, surroundings.troubles, guards, downloads};
+  GroupBackend backend{OptionsOfThree(),      group,  *machine, present, executor, clock,
+                       surroundings.troubles, guards, downloads};
 
  private:
   class EmptyDownload final : public coord::SnapshotDownload {

@@ -137,7 +137,7 @@ void KvService::Range(std::string_view message, const Reply& reply) {
 
 void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, const Reply& reply) {
   const AnswerSize size = !request.end.empty() && !request.count_only ? AnswerSize::kLarge : AnswerSize::kSmall;
-  coord::RangeQuery query{std::move(request), {}, /*whole_or_nothing=*/true};
+  coord::RangeQuery query{std::move(request), {}, /*whole_or_nothing=*/true, serializable};
   std::shared_ptr<const coord::RangeRequest> in_parts;  // if it is a long one
   if (!query.range.end.empty() && RangeReader::Takes(query.range)) {
     query.part = RangeReader::kPart;
@@ -186,7 +186,7 @@ void KvService::Txn(std::string_view message, const Reply& reply) {
 }
 
 void KvService::ReadTxn(coord::TxnRequest&& request, bool serializable, const Reply& reply) {
-  ReadWhenAnswerFits(coord::TxnQuery{std::move(request)}, serializable, AnswerSize::kLarge, reply,
+  ReadWhenAnswerFits(coord::TxnQuery{std::move(request), serializable}, serializable, AnswerSize::kLarge, reply,
                      [this](const Reply& to, const coord::Answer& read) {
                        SendTxn(wiring_.backend, std::get<coord::TxnResponse>(read.body), read.revision, to);
                      });

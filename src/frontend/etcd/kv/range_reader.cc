@@ -26,7 +26,7 @@ RangeReader::RangeReader(coord::Backend& backend, RangeRequest request)
 
 void RangeReader::Next(const coord::RequestContext& context, const coord::PartLimits& limits,
                        std::function<void(Result<Part>)> done) {
-  coord::RangeQuery query{rest_, limits};
+  coord::RangeQuery query{rest_, limits, false, passes_held_keys_};
   query.range.count_only = rest_.count_only || (limit_ > 0 && taken_ == limit_);
   if (limit_ > 0) query.range.limit = limit_ - taken_;
   if (query.range.count_only) {

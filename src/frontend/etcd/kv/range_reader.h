@@ -29,6 +29,8 @@ class RangeReader {
 
   // REQUIRES Takes(request)
   RangeReader(coord::Backend& backend, coord::RangeRequest request);
+  // For a linearizable read that has not yet waited for transactions across spaces.
+  void WaitForHeldKeys() { passes_held_keys_ = false; }
 
   // `done` may be called from inside, and must keep this alive. One part at a time, none after the last.
   void Next(const coord::RequestContext& context, const coord::PartLimits& limits,
@@ -39,6 +41,7 @@ class RangeReader {
   bool more() const { return limit_ > 0 && count_ > limit_; }
 
  private:
+  bool passes_held_keys_ = true;
   coord::Backend& backend_;
   coord::RangeRequest rest_;
   const std::int64_t limit_;  // 0 = none

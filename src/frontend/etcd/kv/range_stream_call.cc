@@ -45,6 +45,7 @@ void RangeStreamCall::OnMessage(std::string_view message) {
   const bool serializable = wire.serializable();
   if (!serializable && wiring_.backend.cluster().self_is_learner) return reply_.Fail(NotSupportedForLearner());
   reader_ = std::make_shared<RangeReader>(wiring_.backend, FromWire(&wire));
+  if (!serializable) reader_->WaitForHeldKeys();
   limits_ = {.keys = kFirstChunkKeys,
              .bytes = std::min<std::uint64_t>(limits_.bytes, wiring_.options.max_request_bytes)};
   WhenReadable(wiring_.backend, serializable, net::AnswerSize::kSmall, reply_, [this] { ReadChunk(); });
