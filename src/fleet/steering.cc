@@ -6,6 +6,7 @@
 
 #include "base/bug.h"
 #include "coord/space/rows.h"
+#include "coord/txn/participant.h"
 #include "fleet/copy.h"
 
 namespace quorate::fleet {
@@ -103,6 +104,7 @@ void Steering::Report() {
 }
 
 void Steering::End() {
+  if (copy_.host().machine().participant().needed() && !QUORATE_BUG(across_deleted_space_leaves_early)) return;
   copy_.KeepLast(Await([this] {
     if (Next() == Step::kEnd) site_.Erase(*space(), Await());
   }));

@@ -24,6 +24,7 @@ struct Part {
   coord::TxnRequest request;
   coord::Credential who = {};
   std::vector<coord::Fence> fences = {};
+  std::vector<coord::Unchanged> unchanged = {};  // count as compares
 };
 
 // If the compares of all parts hold, each runs its `success`, else each its `failure`.

@@ -50,10 +50,11 @@ class Transactions {
   // ---- with databases. Both may be repeated, at any node.
   // Has the parts hold their keys until the record, which must be open, has an outcome. They have no `failure`. Unless
   // the answer is `succeeded`, the caller must abort the record.
-  void Prepare(txn::RecordName record, std::vector<txn::Part> parts, std::uint64_t deadline_ns, Answered done);
+  void Prepare(const txn::RecordName& record, std::vector<txn::Part> parts, std::uint64_t deadline_ns, Answered done);
   // Reads the record's outcome, and carries it out in these spaces; kOpen and kExpired: nothing was done. It needs no
   // rights: the spaces do the same by themselves a second later, and abort a record that is past its limit.
-  void Finish(txn::RecordName record, std::vector<GroupId> groups, std::function<void(Result<txn::Outcome>)> done);
+  void Finish(const txn::RecordName& record, std::vector<GroupId> groups,
+              std::function<void(Result<txn::Outcome>)> done);
 
   // Of all spaces, also those without a quorum. In the server's name: it shows keys.
   void List(std::function<void(txn::HeldParts)> done);

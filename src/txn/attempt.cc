@@ -1,0 +1,123 @@
+#include "txn/attempt.h"
+
+#include <bit>
+
+namespace quorate::txn {
+
+Attempt::Attempt(std::size_t places, bool classic)
+    : all_(static_cast<Places>((std::uint64_t{1} << places) - 1)), classic_(classic) {}
+
+Attempt Attempt::ForAsker(std::size_t places, bool classic, bool in_order) {
+  Attempt attempt(places, classic);
+  attempt.Begin(Phase::kPreparing, Move::Verb::kPrepare, in_order ? 1 : attempt.all_);
+  return attempt;
+}
+
+// The classic way presumes an abort, unless the first space has logged otherwise.
+Attempt Attempt::ForResolver(std::size_t places, bool classic) {
+  Attempt attempt(places, classic);
+  classic ? attempt.Begin(Phase::kDeciding, Move::Verb::kFinish, 1)
+          : attempt.Begin(Phase::kAsking, Move::Verb::kResolve, attempt.all_);
+  return attempt;
+}
+
+void Attempt::Begin(Phase phase, Move::Verb verb, Places to, Stage outcome) {
+  to &= ~lost_;
+  phase_ = to == 0 ? Phase::kOver : phase;
+  ++round_;
+  tally_ = {};
+  Send({verb, outcome, lost_}, to);
+}
+
+void Attempt::Send(Move move, Places to) {
+  if (!over()) tally_.awaited |= to;
+  for (; to != 0; to &= to - 1) requests_.push_back({round_, static_cast<std::uint8_t>(std::countr_zero(to)), move});
+}
+
+bool Attempt::IsAwaited(const Request& request) {
+  const Places place = Places{1} << request.place;
+  if (request.round != round_ || (tally_.awaited & place) == 0) return false;
+  tally_.awaited &= ~place;
+  return true;
+}
+
+void Attempt::On(const Request& request, const Standing& standing) {
+  if (!IsAwaited(request)) return;
+  if (IsInquiring() && standing.stage != Stage::kPrepared) return Finish(standing.stage, all_);
+  if (IsInquiring() && (standing.lost & ~lost_) != 0) return DoWithout(standing.lost);
+  const Places place = Places{1} << request.place;
+  if (standing.stage == Stage::kPrepared) {
+    tally_.prepared |= place;
+    tally_.compares_hold &= standing.compares_hold;
+    tally_.can_first &= standing.can_first;
+    tally_.can_second &= standing.can_second;
+    tally_.sealed &= standing.sealed;
+  }
+  if (IsCommitted(standing.stage)) tally_.committed |= place;
+  if (standing.stage == Stage::kAborted) tally_.aborted |= place;
+  GoOn();
+}
+
+void Attempt::On(const Request& request, Trouble trouble) {
+  if (!IsAwaited(request)) return;
+  const Places place = Places{1} << request.place;
+  if (phase_ == Phase::kPreparing) {
+    (trouble == Trouble::kRefused ? tally_.refused : tally_.silent) |= place;
+  } else if (trouble != Trouble::kLost) {
+    tally_.silent |= place;
+  } else if (IsInquiring()) {
+    return DoWithout(place);
+  }
+  GoOn();
+}
+
+void Attempt::GoOn() {
+  if (tally_.awaited != 0) return;
+  if (phase_ == Phase::kPreparing) return AfterPrepares();
+  phase_ == Phase::kFinishing ? AfterFinishing() : AfterAsking();
+}
+
+Attempt::Stage Attempt::ByTheVotes() const {
+  if (tally_.compares_hold) return tally_.can_first ? Stage::kFirst : Stage::kAborted;
+  return tally_.can_second ? Stage::kSecond : Stage::kAborted;
+}
+
+void Attempt::AfterPrepares() {
+  const Places asked = tally_.prepared | tally_.silent;
+  if (tally_.refused != 0) return Finish(Stage::kAborted, asked);
+  if (tally_.silent != 0) {
+    const bool nobody_commits = classic_ || asked != all_ || QUORATE_BUG(across_asker_aborts_by_itself);
+    return nobody_commits ? Finish(Stage::kAborted, asked) : Begin(Phase::kAsking, Move::Verb::kWithdraw, all_);
+  }
+  if (asked != all_) return Send({Move::Verb::kPrepare}, asked + 1);
+  if (!classic_ || QUORATE_BUG(across_classic_skips_its_decision)) return Finish(ByTheVotes(), all_);
+  Begin(Phase::kDeciding, Move::Verb::kFinish, 1, ByTheVotes());
+}
+
+// All that have answered are prepared. A vote is sealed only when all are there: until then the asker can still free
+// the keys of the others while one space has no quorum.
+void Attempt::AfterAsking() {
+  if (tally_.silent != 0 && QUORATE_BUG(across_resolver_presumes_abort)) return Finish(Stage::kAborted, all_);
+  if (tally_.silent != 0) return Begin(Phase::kOver, Move::Verb::kForget, 0);
+  if (!tally_.sealed) return Begin(Phase::kAsking, Move::Verb::kSeal, all_);
+  Finish(lost_ != 0 ? Stage::kAborted : ByTheVotes(), all_);
+}
+
+// Its vote has gone with it. The others follow whichever of them has ended, or abort; the seal keeps off a Finish that
+// is still on its way from who knew more.
+void Attempt::DoWithout(Places lost) {
+  lost_ |= lost;
+  Begin(Phase::kAsking, Move::Verb::kSeal, all_);
+}
+
+void Attempt::Finish(Stage outcome, Places in) {
+  outcome_ = outcome;
+  Begin(Phase::kFinishing, Move::Verb::kFinish, in, IsCommitted(outcome) ? outcome : Stage::kAborted);
+}
+
+void Attempt::AfterFinishing() {
+  const bool everywhere = (tally_.silent | tally_.prepared) == 0 || QUORATE_BUG(across_outcome_forgotten_early);
+  Begin(Phase::kOver, Move::Verb::kForget, tally_.aborted | (everywhere ? tally_.committed : 0));
+}
+
+}  // namespace quorate::txn
