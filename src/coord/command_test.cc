@@ -141,6 +141,7 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   EXPECT_EQ(encode(AddGuard{"l", "p"}), plain + "2c016c0170");
   EXPECT_EQ(encode(RemoveGuard{"l", "p", "w", "y"}), plain + "2d016c017001770179");
   EXPECT_EQ(encode(EndWaits{}), plain + "2e");
+  EXPECT_EQ(encode(ChangeConsul{"o", 3}), plain + "78016f03");
   EXPECT_EQ(encode(EndDeadlock{{3, 4}}), plain + "2f020304");
   for (const auto& [body, hex] : GoldenZnodeBodies()) EXPECT_EQ(encode(body), plain + hex);
   EXPECT_EQ(encode(FullTxn()),

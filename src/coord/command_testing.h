@@ -11,6 +11,7 @@
 #include <variant>
 
 #include "coord/command.h"
+#include "coord/consul/operations.h"
 #include "coord/machine_test_util.h"
 #include "coord/space/rows.h"
 
@@ -213,6 +214,19 @@ inline CommandBody SpaceBody() {
                                      FollowFleet{RowOf(Charter{space.version, {}})}};
   return all[*rc::gen::inRange(0, 4)];
 }
+inline consul::Operation ConsulOperation() {
+  const int verb = *rc::gen::inRange(-12, 23);  // mostly kSet
+  const std::string name = Name(), node = *rc::gen::element<std::string>("n", "n", "m");
+  const std::vector<consul::Packed> records{
+      Pack(consul::Entry{Key(), Key(), 0, name}),
+      Pack(consul::Node{node, name}),
+      Pack(consul::Service{node, name, Name()}),
+      Pack(consul::Session{.id = name, .node = node, .lock_delay_ns = 9, .ttl_ns = 9}),
+      Pack(consul::Check{.node = node, .id = name, .service_id = Name(), .definition = {.ttl_ns = 9}}),
+      Pack(consul::Timer{TimerOf(consul::Timed::kSession, name)}),
+      Pack(consul::Mark{})};
+  return {static_cast<consul::Verb>(verb < 0 ? 1 : verb > 16 ? verb + 15 : verb), records[*rc::gen::inRange(0, 7)]};
+}
 inline Envelope Sender() {
   Envelope envelope;
   if (*rc::gen::inRange(0, 2) == 0) {
@@ -225,6 +239,7 @@ inline Envelope Sender() {
   return envelope;
 }
 inline CommandBody Body() {
+  if (*rc::gen::inRange(0, 30) == 29) return consul::CommandOf({ConsulOperation()});
   if (*rc::gen::inRange(0, 20) == 19) return SpaceBody();
   switch (*rc::gen::inRange(0, 28)) {
     case 25:

@@ -5,7 +5,7 @@ set(decoders
     base/bug.cc base/bytes.cc base/check.cc base/codec.cc base/crc32c.cc base/log.cc base/log_sinks.cc base/probe.cc base/quantities.cc
     consensus/change.cc consensus/entry.cc consensus/meta_codec.cc
     consensus/paxos/messages.cc consensus/raft/messages.cc consensus/zab/messages.cc
-    coord/command.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
+    coord/command.cc coord/consul/records.cc coord/consul/restore.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
     env/past_starts.cc env/peer_memory.cc env/posix/peer_frame.cc env/posix/peer_handshake.cc env/posix/pem_file.cc
     frontend/etcd/kv/convert.cc frontend/etcd/errors.cc frontend/etcd/http/gateway.cc frontend/etcd/http/gateway_call.cc frontend/etcd/auth/jwt.cc
     base/base64.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/utf8.cc frontend/json/writer.cc
@@ -57,16 +57,17 @@ fuzz_rest_of(frontend frontend/etcd frontend/etcd/* dtx txn)
 fuzz_rest_of(dns frontend/dns)
 fuzz_rest_of(host host members)
 fuzz_rest_of(zookeeper frontend/zookeeper)
+fuzz_rest_of(consul frontend/consul)
 find_library(CRYPT_STATIC libcrypt.a REQUIRED)
 quorate_find_abseil()
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc version.cc)
-target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector ${CRYPT_STATIC})
+target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector ${CRYPT_STATIC} re2 z)
 
 file(GLOB targets CONFIGURE_DEPENDS *_fuzz.cc)
 foreach(target ${targets})
   get_filename_component(name ${target} NAME_WE)
   add_executable(${name} ${target})
-  if(name MATCHES "^(dns|gateway|grpc|http2|jute|member)_")
+  if(name MATCHES "^(consul|dns|gateway|grpc|http2|jute|member)_")
     target_link_libraries(${name} PRIVATE $<LINK_GROUP:RESCAN,fuzz_rest,fuzz_decoders>)
   else()
     target_link_libraries(${name} PRIVATE fuzz_decoders)

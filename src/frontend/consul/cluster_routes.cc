@@ -105,6 +105,7 @@ Status ShowSelf(Call& call) {
   out.Text("ACLDefaultPolicy", options.acl.allow ? "allow" : "deny")
       .Text("AdvertiseAddrLAN", node.address)
       .Flag("ConnectEnabled", false);
+  out.Text("SerfAdvertiseAddrLAN", "tcp://" + AddressOf(self));
   out.Number("KVMaxValueSize", options.value_bytes_max)
       .Text("PrimaryDatacenter", options.datacenter)
       .Text("SessionTTLMin", DurationText(options.session_ttl_min_ns))
@@ -148,6 +149,12 @@ Status SetAgentToken(Call& call) {
     if (kind == name || kind == "acl_" + name + "_token") return call.Send(200);
   }
   return Status::NotFound("Token " + Quote(kind) + " is unknown");
+}
+
+// Of what Consul would read again there are only certificates here, and each connection finds the newest.
+Status Reload(Call& call) {
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAgent, call.node()));
+  return call.Send(200);
 }
 
 Status Join(Call& call) {
@@ -249,6 +256,7 @@ Routes ClusterRoutes() {
       {"GET", "/v1/agent/members", ListMembers, Route::kLocal},
       {"GET", "/v1/agent/metrics", ShowMetrics, Route::kLocal},
       {"PUT", "/v1/agent/token/", SetAgentToken, Route::kOfAcls},
+      {"PUT", "/v1/agent/reload", Reload, Route::kLocal},
       {"PUT", "/v1/agent/join/", Join},
       {"PUT", "/v1/agent/force-leave/", ForceLeave},
       {"GET", "/v1/operator/raft/configuration", ShowRaft},
@@ -256,10 +264,9 @@ Routes ClusterRoutes() {
       {"GET", "/v1/operator/autopilot/health", ShowAutopilotHealth},
       {"GET", "/v1/operator/autopilot/configuration", ShowAutopilot},
   };
-  for (const char* path :
-       {"/v1/agent/connect/", "/v1/connect/", "/v1/config", "/v1/config/", "/v1/discovery-chain/",
-        "/v1/catalog/gateway-services/", "/v1/agent/leave", "/v1/agent/reload", "/v1/agent/monitor", "/v1/agent/host",
-        "/v1/operator/keyring", "/v1/operator/autopilot/configuration", "/v1/acl/"}) {
+  for (const char* path : {"/v1/agent/connect/", "/v1/connect/", "/v1/config", "/v1/config/", "/v1/discovery-chain/",
+                           "/v1/catalog/gateway-services/", "/v1/agent/leave", "/v1/agent/monitor", "/v1/agent/host",
+                           "/v1/operator/keyring", "/v1/operator/autopilot/configuration", "/v1/acl/"}) {
     routes.push_back({"", path, Absent, kAnybody});
   }
   return routes;

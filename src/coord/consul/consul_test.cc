@@ -1,0 +1,173 @@
+#include <gtest/gtest.h>
+
+#include <map>
+#include <random>
+
+#include "base/testing/pinned.h"
+#include "coord/consul/feed.h"
+#include "coord/consul/indexes.h"
+#include "coord/consul/operations.h"
+#include "coord/consul/restore.h"
+#include "coord/machine_test_util.h"
+
+namespace quorate::coord::consul {
+namespace {
+
+struct Harness : MachineHarness {
+  Harness() { Apply(RaiseFeatureLevel{kFeatureLevelMax, {}}); }
+  const Store& rows() { return machine().consul().store(); }
+  Index index() { return static_cast<Index>(machine().revision()); }
+  bool Do(const Operations& operations) {
+    return OutcomeOf(std::get<ConsulChanged>(Apply(CommandOf(operations)).body)).failures.empty();
+  }
+  void ExpireAt(std::uint64_t ns) {
+    std::vector<Command> due;
+    machine().consul().AddDue(time_ns = ns, &due);
+    for (Command& command : due) Apply(std::move(command.body));
+  }
+};
+
+template <class Record>
+void ExpectRow(const Record& record, int kind, std::string_view hex) {
+  EXPECT_EQ(static_cast<int>(Record::kKind), kind);
+  EXPECT_EQ(quorate::Hex(Pack(record).bytes), hex);
+  EXPECT_EQ(quorate::Hex(Pack(Unpack<Record>({Record::kKind, quorate::Unhex(hex)}).value_or(Record())).bytes), hex);
+}
+
+TEST(ConsulStateTest, RowsAndOperationsKeepTheirBytes) {
+  ExpectRow(Mark{"a", 1}, 1, "01016101");
+  ExpectRow(Tombstone{"a", 1}, 2, "01016101");
+  ExpectRow(Gap{"a", "b", 1}, 3, "010161016201");
+  ExpectRow(Timer{"a", 1}, 4, "01016101");
+  ExpectRow(Node{"a", "b", "c", "d", {{"e", "f"}}, {{"g", "h"}}, 1, 2}, 5,
+            "010161016201630164010165016601016701680102");
+  ExpectRow(Service{"a", "b", "c", {"d"}, "e", 1, {{"f", "g", 2}}, {{"h", "i"}}, 3, 4, true, 5, 6}, 6,
+            "0101610162016301016401650201016601670401016801690608010506");
+  ExpectRow(
+      Check{"a",
+            "b",
+            "c",
+            "d",
+            "e",
+            "f",
+            "g",
+            "h",
+            {"i"},
+            "j",
+            {"k", "l", "m", {{"n", "o"}}, true, "p", "q", false, "r", "s", 1, 2, 3, 4, 5, 6, 7},
+            true,
+            false,
+            8,
+            9},
+      7,
+      "0101610162016301640165016601670168010169016a016b016c016d01016e016f01017001710001720173010203040a0c0e01000809");
+  ExpectRow(Session{"a", "b", "c", 1, true, "d", 2, {"e"}, {"f"}, {"g"}, 3, 4}, 8,
+            "0101610162016301010164020101650101660101670304");
+  ExpectRow(Entry{"a", "b", 1, "c", 2, 3, 4}, 9, "0101610162010163020304");
+  ExpectRow(Event{"a", "b", "c", "d", "e", "f", 1, 2}, 10, "010161016201630164016501660102");
+  ExpectRow(PreparedQuery{"a",
+                          "b",
+                          "c",
+                          "d",
+                          "e",
+                          "f",
+                          true,
+                          "g",
+                          "h",
+                          false,
+                          {"i"},
+                          {"j"},
+                          {{"k", "l"}},
+                          {{"m", "n"}},
+                          1,
+                          {"o"},
+                          "p",
+                          2,
+                          3},
+            11, "0101610162016301640165016601016701680001016901016a01016b016c01016d016e0201016f01700203");
+  ExpectRow(Policy{"a", "b", "c", "d", {"e"}, 1, 2}, 12, "0101610162016301640101650102");
+  ExpectRow(Role{"a", "b", "c", {{"d"}, {{"e", {"f"}}}, {{"g", {"h"}}}}, 1, 2}, 13,
+            "010161016201630101640101650101660101670101680102");
+  ExpectRow(Token{"a", "b", "c", {{"d"}, {{"e", {"f"}}}, {{"g", {"h"}}}}, {"i"}, "j", "k", true, 1, 2, 3, 4}, 14,
+            "01016101620163010164010165010166010167010168010169016a016b0102040304");
+  ExpectRow(Note{"a", "b", 1, 2}, 15, "01016101620102");
+  EXPECT_EQ(quorate::Hex(CommandOf({Op(Verb::kLift, Mark{"", 7})}).operations), "01010f0103010007");
+  EXPECT_EQ(quorate::Hex(KeyOf(Service{"N", "I"})), "6e0069");
+}
+
+TEST(ConsulStateTest, AListThatFailsLeavesNothing) {
+  Harness state;
+  state.check_hash = true;
+  ASSERT_TRUE(state.Do({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}),
+                        Op(Verb::kSet, Session{.id = "s", .node = "n", .lock_delay_ns = 9}),
+                        Op(Verb::kLock, Entry{"k", "v", 0, "s"})}));
+  const std::uint64_t hash = state->StateHash(), bytes = state.rows().bytes();
+  EXPECT_FALSE(state.Do({Op(Verb::kDelete, Node{"N"}), Op(Verb::kGet, Entry{"none"})}));
+  EXPECT_EQ(state->StateHash(), hash);
+  EXPECT_FALSE(state.rows().Linked<Service>(By::kName, "web").empty());
+  EXPECT_FALSE(state.rows().Linked<Entry>(By::kSession, "s").empty());
+  EXPECT_FALSE(state->consul().NextDue());
+  state.Reopen();
+  EXPECT_EQ(state.rows().bytes(), bytes);
+}
+
+TEST(ConsulStateTest, RenewalsTakeNoIndexAndTimersEndToTheNanosecond) {
+  Harness state;
+  const Check check{.node = "n",
+                    .id = "c",
+                    .status = kPassing,
+                    .service_id = "i",
+                    .definition = {.ttl_ns = 10, .deregister_after_ns = 50}};
+  ASSERT_TRUE(state.Do({Op(Verb::kSet, Node{"n"}), Op(Verb::kSet, Service{"n", "i", "web"}), Op(Verb::kSet, check),
+                        Op(Verb::kSet, Session{.id = "s", .node = "n", .ttl_ns = 10})}));
+  const Index before = state.index();
+  state.time_ns = 5;
+  ASSERT_TRUE(state.Do({Op(Verb::kReport, check), Op(Verb::kRenew, Session{"s"})}));
+  state.ExpireAt(14);
+  EXPECT_EQ(state.index(), before);
+  state.ExpireAt(15);
+  EXPECT_EQ(state.rows().Find<Check>(KeyOf(check))->output, "TTL expired");
+  EXPECT_EQ(state->consul().NextDue(), 25U);
+  state.ExpireAt(64);
+  EXPECT_EQ(state.rows().count<Session>(), 0U);
+  EXPECT_EQ(state.rows().count<Service>(), 1U);
+  state.ExpireAt(65);
+  EXPECT_EQ(state.rows().count<Service>(), 0U);
+  EXPECT_FALSE(state->consul().NextDue());
+}
+
+TEST(ConsulStateTest, TombstonesAreBoundedAndNoIndexFalls) {
+  Harness state;
+  ASSERT_TRUE(state.Do({Op(Verb::kSet, Entry{"5/quiet"})}));
+  const Index quiet = state.index();
+  std::mt19937 random(1);
+  std::map<std::string, Index> written;
+  for (int round = 0; round < 30; ++round) {
+    Operations operations;
+    for (int count = 0; count < 500; ++count) {
+      const Entry entry{std::to_string(random() % 50'000), std::to_string(round)};
+      operations.push_back(Op(Verb::kSet, entry));
+      if (count > 2) operations.push_back(Op(Verb::kDelete, entry));
+      written[entry.key] = state.index() + 1;
+    }
+    ASSERT_TRUE(state.Do(operations));
+  }
+  state.Reopen();
+  for (const auto& [key, index] : written) {
+    ASSERT_GE(IndexOf(state.rows(), TopicOf(About::kKey, key)), index) << key;
+    ASSERT_GE(IndexOfKeys(state.rows(), key), index) << key;
+  }
+  EXPECT_EQ(IndexOfKeys(state.rows(), "5/"), quiet);
+  EXPECT_EQ(state.rows().count<Tombstone>(), kTombstonesKept);
+  EXPECT_LE(state.rows().count<Gap>(), 92U);  // one more than keys were ever left
+}
+
+TEST(ConsulStateTest, ATimerKeepsWhatItHadLeftWhereTimeBeginsAnew) {
+  const std::string row = Pack(Timer{"s", 70}).bytes;
+  EXPECT_EQ(RowFromTimeZero("\x04s", row, 50), Pack(Timer{"s", 20}).bytes);
+  EXPECT_EQ(RowFromTimeZero("\x04s", row, 90), Pack(Timer{"s", 0}).bytes);
+  EXPECT_EQ(RowFromTimeZero("\x01s", row, 50), row);
+}
+
+}  // namespace
+}  // namespace quorate::coord::consul
