@@ -30,6 +30,7 @@ std::vector<SeededBug> RaftBugs();
 std::vector<SeededBug> PaxosBugs();
 std::vector<SeededBug> ZabBugs();
 std::vector<SeededBug> FleetBugs();
+std::vector<SeededBug> TransactionBugs();
 std::vector<SeededBug> SharedBugs();
 #endif
 

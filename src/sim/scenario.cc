@@ -72,6 +72,7 @@ const std::vector<Field>& Fields() {
       {"clients.sessions", 1, 2, 0, 16, 1, [](S s, N n) { s.sessions = ToSpan(n); }},
       {"clients.zookeeper", 1, 2, 0, 16, 1, [](S s, N n) { s.zookeeper = ToSpan(n); }},
       {"clients.consul", 1, 2, 0, 16, 1, [](S s, N n) { s.consul = ToSpan(n); }},
+      {"clients.transactions", 1, 2, 0, 32, 1, [](S s, N n) { s.transactions = ToSpan(n); }},
       {"clients.think_ms", 1, 1, 1, 10'000, 1, [](S s, N n) { s.think_max_ms = n[0]; }},
       {"nemesis.gap_s", 1, 2, 0.05, 60, 1'000, [](S s, N n) { s.gap_ms = ToSpan(n); }},
       {"nemesis.storms", 1, 1, 0, 1, 1'000, [](S s, N n) { s.storm_permille = n[0]; }},

@@ -53,6 +53,8 @@ struct Scenario {
   Span lockers;                  // clients that take locks
   Span zookeeper;                // clients of ZooKeeper's port
   Span consul;                   // and of Consul's
+  Span transactions;             // clients of transactions across spaces, in the place of each space's own
+  bool classic = false;          // those take two rounds
   std::optional<std::uint64_t> think_max_ms;
   std::map<std::string, std::uint64_t> operations;  // weights of get, put, swap, delete; empty = drawn
   std::map<std::string, std::uint64_t> workloads;   // what else clients do, in turns of each kind per 1,000 s

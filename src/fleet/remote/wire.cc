@@ -181,6 +181,7 @@ void Pass(Wire& wire, coord::CommandOutcome& outcome) {
 
 static void Pass(Wire& wire, coord::TxnQuery& query) {
   wire.reads() ? coord::DecodeBody(wire.in(), &query.txn) : coord::EncodeBody(query.txn, wire.out());
+  wire(query.serializable);
   wire.Require(coord::IsReadOnly(query.txn));
 }
 static void Pass(Wire& wire, std::shared_ptr<const coord::CommandBody>& body) {
@@ -189,7 +190,7 @@ static void Pass(Wire& wire, std::shared_ptr<const coord::CommandBody>& body) {
   if (wire.reads()) body = std::make_shared<coord::CommandBody>(std::move(command.body));
 }
 static void Pass(Wire& wire, coord::RangeQuery& query) {
-  wire(query.range, query.part.keys, query.part.bytes, query.whole_or_nothing);
+  wire(query.range, query.part.keys, query.part.bytes, query.whole_or_nothing, query.serializable);
 }
 static void Pass(Wire& wire, coord::RangeAnswer& answer) {
   wire(answer.range, answer.rest);
@@ -299,6 +300,7 @@ template <> struct AnswerTo<coord::LocksQuery> : Is<coord::LockList> {};
 template <> struct AnswerTo<coord::AwaitTicket> : Is<coord::TicketState> {};
 template <> struct AnswerTo<coord::StopAwaiting> : Is<std::monostate> {};
 template <> struct AnswerTo<coord::NodeCall> : Is<std::string> {};
+template <> struct AnswerTo<coord::PartQuery> : Is<coord::PartReply> {};
 // clang-format on
 
 template <class... Each>
