@@ -42,7 +42,8 @@ image: build packages-image
 test test-full: packages-zookeeper packages-zookeeper-clients
 test-full: packages-zookeeper-users
 test test-full bench: packages-consul
-test-full: packages-consul-users
+test test-full bench: packages-dns
+test-full: packages-consul-users packages-resolvers
 
 test: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests
@@ -69,6 +70,7 @@ bench: build packages-peers packages-zookeeper
 	@bench/locks.py
 	@bench/zookeeper.py
 	@bench/consul.py
+	@bench/dns.py
 	@bench/cores.py
 
 fuzz: packages-build packages-fuzz
