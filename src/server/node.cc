@@ -50,6 +50,7 @@
 #include "server/process/first_process.h"
 #include "server/process/service_manager.h"
 #include "server/reactors/reactors.h"
+#include "server/spaces/across_service.h"
 #include "server/spaces/fleet_node.h"
 #include "server/status/leader_report.h"
 #include "server/zookeeper/ensemble/first_start.h"
@@ -505,6 +506,7 @@ class Node {
     frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
     frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
     frontend_options.auth.jwt = std::move(jwt_keys_);
+    across_.emplace(spaces_->fleet(), spaces_->backends(), spaces_->transactions(), frontend_options);
     metered_.emplace(host_->backend(), clock_, meter_);
     frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
     reactors_.emplace(*metered_, executor_, etcd_.get());
@@ -574,6 +576,7 @@ class Node {
             peer_times_,
             *frontend_,
             *recovery_,
+            *across_,
             *reactors_,
             [this] { return pulse_->Own(); },
             [this] { return (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : ""); }};
@@ -653,6 +656,7 @@ class Node {
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
   std::optional<spaces::FleetNode> spaces_;
+  std::optional<spaces::AcrossService> across_;
   std::optional<SetBackMembers> set_back_;
   std::optional<Reception> reception_;
   std::optional<Relocation> relocation_;

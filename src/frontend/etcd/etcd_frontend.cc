@@ -19,6 +19,7 @@
 #include "frontend/etcd/services.h"
 #include "frontend/etcd/spaces/node_call.h"
 #include "frontend/etcd/standard_services.h"
+#include "frontend/etcd/transactions/across_calls.h"
 
 namespace quorate::frontend::etcd {
 namespace {
@@ -147,6 +148,10 @@ void AddTransactions(MethodTable* table) {
   methods["quorate.v1.Transactions/Get"] = {.stream = kTransactions<&TransactionsService::OpenGet>};
   methods["quorate.v1.Transactions/List"] = {.stream = kTransactions<&TransactionsService::OpenList>};
   methods["quorate.v1.Transactions/Resolve"] = {.stream = kTransactions<&TransactionsService::OpenResolve>};
+  methods["quorate.v1.Transactions/Run"] = {.stream = OpenRun, .learner_too = true};
+  methods["quorate.v1.Transactions/Prepare"] = {.unary = PrepareSpaces};
+  methods["quorate.v1.Transactions/Finish"] = {.unary = FinishSpaces};
+  methods["quorate.v1.Transactions/ListHeld"] = {.unary = ListHeldParts, .learner_too = true};
 }
 
 template <auto open>

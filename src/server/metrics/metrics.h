@@ -18,6 +18,7 @@
 #include "server/health/vitals.h"
 #include "server/metrics/peer_times.h"
 #include "server/reactors/reactors.h"
+#include "server/spaces/across_service.h"
 #include "wal/log.h"
 
 namespace quorate::server {
@@ -34,6 +35,7 @@ struct MetricsSources {
   const PeerTimes& peer_times;
   const frontend::etcd::EtcdFrontend& frontend;
   RecoveryReport& recovery;
+  const spaces::AcrossService& across;
   const Reactors& reactors;
   std::function<health::Vitals()> vitals = nullptr;
   std::function<std::string()> zookeeper = nullptr;  // the text of that port

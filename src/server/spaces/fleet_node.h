@@ -5,6 +5,7 @@
 
 #include "fleet/fleet.h"
 #include "fleet/remote/backends.h"
+#include "fleet/txn/transactions.h"
 #include "server/config/config.h"
 #include "server/spaces/overview.h"
 #include "server/spaces/service.h"
@@ -26,12 +27,14 @@ class FleetNode {
   Status Open();  // the copies that the log names; blocks
   fleet::Fleet& fleet() { return fleet_; }
   fleet::Backends& backends() { return backends_; }
+  fleet::Transactions& transactions() { return transactions_; }
   Overview& overview() { return overview_; }
 
  private:
   const Parts parts_;
   fleet::Fleet fleet_;
   fleet::Backends backends_{fleet_};
+  fleet::Transactions transactions_{fleet_, backends_};
   Overview overview_{fleet_};
   Service service_{parts_.config, fleet_};
 };

@@ -16,16 +16,31 @@ constexpr std::size_t kHeldBytesMax = 2 << 20;  // of a call that waits: as much
 using Rules = std::unordered_map<std::string_view, Rule>;
 
 void AddKeyspace(Rules* rules) {
-  for (const std::string_view path :
-       {"/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.KV/Put",
-        "/etcdserverpb.KV/DeleteRange", "/etcdserverpb.KV/Txn", "/etcdserverpb.Lease/LeaseRevoke",
-        "/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock", "/v3electionpb.Election/Campaign",
-        "/v3electionpb.Election/Proclaim", "/v3electionpb.Election/Leader", "/v3electionpb.Election/Observe",
-        "/v3electionpb.Election/Resign", "/quorate.v1.Transactions/Begin", "/quorate.v1.Transactions/Decide",
-        "/quorate.v1.Transactions/Abort", "/quorate.v1.Transactions/Get", "/quorate.v1.Transactions/List",
-        "/quorate.v1.Transactions/Resolve"}) {
+  for (const std::string_view path : {"/etcdserverpb.KV/Range",
+                                      "/etcdserverpb.KV/RangeStream",
+                                      "/etcdserverpb.KV/Put",
+                                      "/etcdserverpb.KV/DeleteRange",
+                                      "/etcdserverpb.KV/Txn",
+                                      "/etcdserverpb.Lease/LeaseRevoke",
+                                      "/v3lockpb.Lock/Lock",
+                                      "/v3lockpb.Lock/Unlock",
+                                      "/v3electionpb.Election/Campaign",
+                                      "/v3electionpb.Election/Proclaim",
+                                      "/v3electionpb.Election/Leader",
+                                      "/v3electionpb.Election/Observe",
+                                      "/v3electionpb.Election/Resign",
+                                      "/quorate.v1.Transactions/Begin",
+                                      "/quorate.v1.Transactions/Decide",
+                                      "/quorate.v1.Transactions/Abort",
+                                      "/quorate.v1.Transactions/Get",
+                                      "/quorate.v1.Transactions/List",
+                                      "/quorate.v1.Transactions/Resolve",
+                                      "/quorate.v1.Transactions/Prepare"}) {
     (*rules)[path] = Rule::kKeys;
   }
+  (*rules)["/quorate.v1.Transactions/Run"] = Rule::kAnyone;  // each space judges its part
+  (*rules)["/quorate.v1.Transactions/Finish"] = Rule::kUser;
+  (*rules)["/quorate.v1.Transactions/ListHeld"] = Rule::kAdmin;
   for (const std::string_view path : {"/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"}) {
     (*rules)[path] = Rule::kStream;
   }

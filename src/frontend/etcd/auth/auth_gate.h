@@ -40,10 +40,9 @@ class AuthGate {
   // The handler that `open` makes, now or once it is certain that the call may be made, or one that refuses it.
   // `auth_enabled`: as far as this member knows; the group has the last word.
   std::unique_ptr<net::CallHandler> Pass(Rule rule, bool auth_enabled, net::ServerCall& call, Open open);
-
- private:
   std::shared_ptr<CallAuth> Identify(const net::ServerCall& call) const;  // null: nobody
 
+ private:
   const Wiring& wiring_;
   TokenProvider& tokens_;
 };

@@ -53,7 +53,7 @@ class AuthMatrixTest : public AuthFixture {
     for (const char* path : {"Renew", "Release", "AwaitEnd", "Check"})
       examples_[locks + path] = name + "\x10\x01\x18\x01";
     examples_["/quorate.v1.Transactions/Begin"] = examples_["/quorate.v1.Transactions/List"] = "";
-    for (const char* path : {"Decide", "Abort", "Get"}) {  // an id is the first field of each
+    for (const char* path : {"Decide", "Abort", "Get", "Prepare"}) {  // an id is the first field of each
       examples_[std::string("/quorate.v1.Transactions/") + path] =
           "\x0a\x0f"
           "1766327211123-a";

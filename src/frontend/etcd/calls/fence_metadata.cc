@@ -40,6 +40,8 @@ Result<coord::Fence> ParseFence(std::string_view item) {
   return Status::InvalidArgument("quorate: quorate-fence takes TOKEN or NAME=TOKEN, not " + coord::QuoteKey(item));
 }
 
+}  // namespace
+
 Status ParseFences(std::string_view list, std::vector<coord::Fence>* fences) {
   for (std::size_t from = 0; from <= list.size();) {
     if (fences->size() == kFencesMax) return Status::InvalidArgument("quorate: quorate-fence takes up to 128 tokens");
@@ -51,8 +53,6 @@ Status ParseFences(std::string_view list, std::vector<coord::Fence>* fences) {
   }
   return {};
 }
-
-}  // namespace
 
 Status ReadFences(const net::ServerCall& call, coord::Envelope* envelope) {
   if (const std::optional<std::string> list = call.metadata(kFenceName))

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "coord/command.h"
@@ -19,5 +20,6 @@ inline constexpr std::array kFenceMetadata = {kFenceName, kForceName, kForceByNa
 
 // What cannot be read is refused: passed over, it would let a write through that was meant to be fenced.
 Status ReadFences(const net::ServerCall& call, coord::Envelope* envelope);
+Status ParseFences(std::string_view list, std::vector<coord::Fence>* fences);  // as kFenceName has them
 
 }  // namespace quorate::frontend::etcd

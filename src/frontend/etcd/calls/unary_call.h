@@ -37,6 +37,7 @@ class Reply {
   void Fail(const Status& status) const;
   coord::RequestContext context() const;             // REQUIRES live()
   bool ShowFences(coord::Envelope* envelope) const;  // the same; false: they are none, and the call has failed
+  std::string certificate_name() const { return state_->call->certificate_name(); }  // REQUIRES live()
   // Of the call, see net::ServerCall; nothing happens once it is over.
   template <class Start>
   void WhenRoom(net::AnswerSize size, Start&& start) const {

@@ -96,6 +96,10 @@ constexpr Route kRoutes[] = {
     {"dtx/get", "quorate.v1.Transactions", "Get"},
     {"dtx/list", "quorate.v1.Transactions", "List"},
     {"dtx/resolve", "quorate.v1.Transactions", "Resolve"},
+    {"dtx/run", "quorate.v1.Transactions", "Run"},
+    {"dtx/prepare", "quorate.v1.Transactions", "Prepare"},
+    {"dtx/finish", "quorate.v1.Transactions", "Finish"},
+    {"dtx/held", "quorate.v1.Transactions", "ListHeld"},
 };
 
 GatewayMethod MethodOf(const Route& route) {

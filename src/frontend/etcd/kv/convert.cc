@@ -233,7 +233,7 @@ void ToWire(const coord::DeleteRangeResponse& response, etcdserverpb::DeleteRang
 }
 
 void ToWire(const coord::TxnResponse& response, Revision revision, etcdserverpb::TxnResponse* wire) {
-  TxnResponseWriter(Changed(response) ? revision - 1 : revision, revision).Write(response, wire);
+  TxnResponseWriter(revision != 0 && Changed(response) ? revision - 1 : revision, revision).Write(response, wire);
 }
 
 std::string_view AlarmName(coord::AlarmType type) {

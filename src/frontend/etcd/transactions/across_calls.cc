@@ -1,0 +1,71 @@
+#include "frontend/etcd/transactions/across_calls.h"
+
+#include <string>
+#include <utility>
+
+#include "base/codec.h"
+#include "base/prefix.h"
+#include "frontend/etcd/services.h"
+#include "txn/ledger.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+void AskAcross(const char* method, const Wiring& wiring, std::string_view message, const Reply& reply) {
+  const Options& options = wiring.options;
+  if (message.size() > options.max_request_bytes) return reply.Fail(RequestTooLarge());
+  coord::Envelope shown;
+  if (!reply.ShowFences(&shown)) return;
+  if (!shown.fences.empty() || shown.force) {
+    return reply.Fail(
+        Status::InvalidArgument("quorate: a lock is of one space: give its token as `fence` of that part"));
+  }
+  Writer out;
+  out.PutId(options.space);
+  out.PutBool(options.bound);
+  out.PutBytes(options.auth.certificate_names ? reply.certificate_name() : "");
+  out.PutBytes(message);
+  coord::Backend& node = options.node == nullptr ? wiring.backend : *options.node;
+  reply.WhenRoom(
+      net::AnswerSize::kLarge, [&node, reply, call = coord::NodeCall{method, std::move(out).Take()}]() mutable {
+        ReadThen<std::string>(node, std::move(call), reply,
+                              [reply](std::string answer, Revision) { reply.SendEncoded(std::move(answer)); });
+      });
+}
+
+void RunAcross(Services& services, std::string_view message, const Reply& reply) {
+  AskAcross("Transactions/Run", services.wiring, message, reply);
+}
+
+}  // namespace
+
+AcrossCall ReadAcrossCall(std::string_view node_call) {
+  Reader in(node_call);
+  return {in.GetId<GroupId>(), in.GetBool(), in.GetBytes(), in.GetBytes()};
+}
+
+std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&) {
+  return std::make_unique<UnaryHandler>(services, RunAcross, call, services.gate.Identify(call));
+}
+
+// Parts join a record only at the word of one who may decide it, or a stranger's could take the place of the program's.
+// Rights are judged in all branches, so one that is never taken asks for them.
+void PrepareSpaces(Services& services, std::string_view message, const Reply& reply) {
+  const std::string ledger(txn::kLedgerPrefix);
+  coord::TxnRequest may_decide;
+  may_decide.failure.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
+  ProposeThen(services.wiring.backend, std::move(may_decide), reply,
+              [&services, kept = std::string(message), reply](const coord::CommandOutcome&) {
+                AskAcross("Transactions/Prepare", services.wiring, kept, reply);
+              });
+}
+
+void FinishSpaces(Services& services, std::string_view message, const Reply& reply) {
+  AskAcross("Transactions/Finish", services.wiring, message, reply);
+}
+
+void ListHeldParts(Services& services, std::string_view message, const Reply& reply) {
+  AskAcross("Transactions/ListHeld", services.wiring, message, reply);
+}
+
+}  // namespace quorate::frontend::etcd

@@ -1,0 +1,28 @@
+// The methods of quorate.v1.Transactions that reach several spaces. The node answers them at home
+// (server/spaces/across_service.h); it is told where the call was made, which no client can say for itself.
+//
+// Called by EtcdFrontend. Thread rule: the reactor's thread.
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "frontend/etcd/calls/unary_call.h"
+
+namespace quorate::frontend::etcd {
+
+struct AcrossCall {
+  GroupId own;                   // the space in which it was made, and for which its token holds
+  bool bound = false;            // it may reach no other
+  std::string_view certificate;  // its common name, where that names users
+  std::string_view message;
+};
+AcrossCall ReadAcrossCall(std::string_view node_call);
+
+// Anybody may ask: each part is judged by its space, with its own token.
+std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&);
+void PrepareSpaces(Services& services, std::string_view message, const Reply& reply);
+void FinishSpaces(Services& services, std::string_view message, const Reply& reply);
+void ListHeldParts(Services& services, std::string_view message, const Reply& reply);
+
+}  // namespace quorate::frontend::etcd
