@@ -174,7 +174,7 @@ class QUORATE_API Client {
   void Start(LookUpLease request, Callback<LeaseLife> then, CallOptions options = {});
   void Start(KeepLease request, Callback<Lease> then, CallOptions options = {});
   void Start(Acquire request, Callback<Held> then, CallOptions options = {});
-  template <class Request, class = decltype(&Request::Begin)>  // those of quorate/locks.h
+  template <class Request, class = decltype(&Request::Begin)>  // those of quorate/locks.h and across.h
   void Start(const Request& request, Callback<typename Request::Result> then, CallOptions options = {}) {
     request.Begin(*core_, std::move(then), std::move(options));
   }

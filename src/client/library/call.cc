@@ -21,20 +21,22 @@ bool LeavesOpen(StatusCode code) {
   }
 }
 
-net::CallMetadata Shown(const std::vector<FencingToken>& fences) {
-  if (fences.empty()) return {};
+net::CallMetadata Shown(const std::vector<FencingToken>& fences, net::CallMetadata metadata) {
+  if (fences.empty()) return metadata;
   std::string list;
   for (const FencingToken& fence : fences) AppendFence(fence.lock, fence.number, &list);
-  return {{kFenceMetadata, list}};
+  metadata.emplace_back(kFenceMetadata, list);
+  return metadata;
 }
 
 class Call final : public Client::Core::Operation, public net::ClientCallHandler, public Members::Waiter {
  public:
   Call(Client::Core& core, const Method& method, std::string message, CallOptions options, OnAnswer on_answer,
-       OnError on_error)
+       OnError on_error, net::CallMetadata metadata)
       : Operation(core, std::move(options)),
         method_(method),
         message_(std::move(message)),
+        metadata_(Shown(fences(), std::move(metadata))),
         on_answer_(std::move(on_answer)),
         on_error_(std::move(on_error)) {}
 
@@ -46,7 +48,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
   void Try() {
     answer_.clear();
     link_ = core().members().link();
-    call_ = core().members().Start(method_.path, message_, this, left_ns(), false, Shown(fences()));
+    call_ = core().members().Start(method_.path, message_, this, left_ns(), false, metadata_);
     if (call_ == nullptr) core().members().Wait(this);
   }
 
@@ -61,6 +63,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
       members.Helped();
       return Finish();
     }
+    left_open_ = left_open_ || (end.may_have_run && LeavesOpen(status.code()));
     if (!signed_in_again_ && members.SignsInAgain(status)) {
       signed_in_again_ = true;
       return members.Wait(this);
@@ -83,40 +86,44 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
     const OnAnswer on_answer = std::move(on_answer_);  // what they hold goes with them
     const OnError on_error = std::move(on_error_);
     if (why == nullptr) {
-      if (!on_answer(answer_)) on_error({ErrorCode::kInternal, "the answer cannot be read", !method_.repeatable});
+      if (!on_answer(answer_)) on_error({ErrorCode::kInternal, "the answer cannot be read", writes()});
       return;
     }
     Error error = *why;
     if (call_ != nullptr) {
       call_->Cancel();
-      error.may_have_happened = !method_.repeatable;
+      error.may_have_happened = writes();
     } else if (waited && error.code == ErrorCode::kDeadlineExceeded) {
       // It never got through: that, and why, says more.
       const Status& reason = last_.ok() ? core().members().failure() : last_;
       if (!reason.ok()) error = {ErrorCode::kUnavailable, reason.message()};
     }
+    if (method_.writes_once && left_open_) error.may_have_happened = true;
     on_error(std::move(error));
   }
+  bool writes() const { return !method_.repeatable || method_.writes_once; }
   bool lingers() const override { return call_ != nullptr; }
   bool parting() const override { return method_.parting; }
 
   const Method method_;
   const std::string message_;
+  const net::CallMetadata metadata_;
   OnAnswer on_answer_;
   OnError on_error_;
   std::string answer_;
   std::uint64_t link_ = 0;
   net::ClientCall* call_ = nullptr;
   bool signed_in_again_ = false;
-  Status last_;  // why it was sent again
+  bool left_open_ = false;  // by any try
+  Status last_;             // why it was sent again
 };
 
 }  // namespace
 
 void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, OnAnswer on_answer,
-               OnError on_error) {
+               OnError on_error, net::CallMetadata metadata) {
   core.Begin(std::make_shared<Call>(core, method, std::move(message), std::move(options), std::move(on_answer),
-                                    std::move(on_error)),
+                                    std::move(on_error), std::move(metadata)),
              method.unhurried);
 }
 

@@ -18,9 +18,10 @@ namespace quorate::client {
 
 struct Method {
   std::string_view path;
-  bool repeatable;         // sent again though it may have taken effect: it reads, or a second time changes nothing
-  bool parting = false;    // the client waits for it when it ends
-  bool unhurried = false;  // as Core::Begin has it
+  bool repeatable;           // sent again though it may have taken effect: it reads, or a second time changes nothing
+  bool parting = false;      // the client waits for it when it ends
+  bool unhurried = false;    // as Core::Begin has it
+  bool writes_once = false;  // repeatable by its id: an error says whether any of its tries may have happened
 };
 inline constexpr Method MethodOf(const Get&) {
   return {path::kRange, true};
@@ -54,7 +55,7 @@ inline constexpr Method MethodOf(const LookUpLease&) {
 using OnAnswer = std::function<bool(std::string_view answer)>;
 using OnError = std::function<void(Error)>;
 void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, OnAnswer on_answer,
-               OnError on_error);
+               OnError on_error, net::CallMetadata metadata = {});
 
 template <class Request>
 void AskAs(Client::Core& core, const Method& method, const Request& request, Callback<typename Request::Result> then,

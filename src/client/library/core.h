@@ -26,6 +26,7 @@
 #include "client/library/ledger.h"
 #include "client/library/lock_sessions.h"
 #include "client/library/members.h"
+#include "client/library/space_users.h"
 #include "net/reactor.h"
 
 namespace quorate {
@@ -95,6 +96,7 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
 
   client::KnownLedger ledger;
   client::LockSessions lock_sessions;
+  client::SpaceUsers space_users;
 
  private:
   void EndAll();

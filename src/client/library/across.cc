@@ -1,0 +1,153 @@
+// The requests of quorate/across.h. proto/quorate/transactions.proto has the numbers of their fields.
+#include <quorate/across.h>
+
+#include <algorithm>
+#include <memory>
+#include <random>
+#include <utility>
+
+#include "client/fence_metadata.h"
+#include "client/library/call.h"
+#include "client/library/wire_fields.h"
+#include "txn/names.h"
+
+namespace quorate::client {
+namespace {
+
+bool MayWrite(const Txn& txn) {
+  const auto writes = [](const Step& step) { return !std::holds_alternative<Get>(step.request); };
+  return std::ranges::any_of(txn.then_steps, writes) || std::ranges::any_of(txn.else_steps, writes);
+}
+
+// A part begins as etcd's transaction does, and so does its answer.
+std::string EncodePart(const SpacePart& part, const std::string& token) {
+  std::string fences;
+  for (const FencingToken& fence : part.fences) AppendFence(fence.lock, fence.number, &fences);
+  Message out;
+  out.Bytes(4, part.space).Bytes(5, token).Bytes(6, fences);
+  for (const auto& [keys, since] : part.unchanged) {
+    out.Chosen(7, Message().Bytes(1, keys.first).Bytes(2, keys.end).Number(3, since).Take());
+  }
+  return Encode(part.txn) + out.Number(8, static_cast<std::int64_t>(part.space_id)).Take();
+}
+
+bool DecodePart(std::string_view bytes, CommittedInSpace* part) {
+  const auto take = [part](const Field& field) {
+    if (field.number == 4) part->space = field.bytes;
+    if (field.number == 5) part->revision = field.value;
+    if (field.number == 6) part->results_lost = field.value != 0;
+    if (field.number == 7) part->space_id = static_cast<std::uint64_t>(field.value);
+    return true;
+  };
+  return Decode(bytes, part) && ForEachField(bytes, take);
+}
+
+bool DecodeAcross(std::string_view bytes, CommittedAcross* all) {
+  return ForEachField(bytes, [all](const Field& field) {
+    if (field.number == 1) all->id = field.bytes;
+    if (field.number == 2) all->succeeded = field.value != 0;
+    if (field.number == 3) all->repeated = field.value != 0;
+    return field.number != 4 || DecodePart(field.bytes, &all->parts.emplace_back());
+  });
+}
+
+bool WantsNewToken(const Error& why) {
+  return why.text.find("etcdserver: invalid auth token") != std::string::npos ||
+         why.text.find("etcdserver: revision of auth store is old") != std::string::npos;
+}
+
+// One request, which is sent once more with new tokens if one of them has ended.
+class AcrossCall final : public std::enable_shared_from_this<AcrossCall> {
+ public:
+  AcrossCall(Client::Core& core, Across request, Callback<CommittedAcross> then, CallOptions options)
+      : core_(core), request_(std::move(request)), then_(std::move(then)), options_(std::move(options)) {
+    method_.writes_once = std::ranges::any_of(request_.parts, MayWrite, &SpacePart::txn);
+    if (method_.writes_once && request_.id.empty()) request_.id = Across::NewId();
+    if (options_.timeout.count() == 0) options_.timeout = core.options().timeout;
+  }
+
+  void Send() {
+    Message out;
+    out.Bytes(1, request_.id);
+    for (const SpacePart& part : request_.parts)
+      out.Chosen(2, EncodePart(part, core_.space_users.Of(part.space).token));
+    out.Number(3, request_.revisions).Number(4, request_.classic);
+    BeginCall(core_, method_, out.Take(), WithTimeLeft(), std::bind_front(&AcrossCall::Tell, shared_from_this()),
+              std::bind_front(&AcrossCall::OnRefused, shared_from_this()));
+  }
+
+ private:
+  bool Tell(std::string_view answer) {
+    CommittedAcross all;
+    if (!DecodeAcross(answer, &all) || all.parts.size() != request_.parts.size()) return false;
+    then_(std::move(all));
+    return true;
+  }
+
+  void OnRefused(Error why) {
+    why.may_have_happened = may_have_happened_ = may_have_happened_ || why.may_have_happened;
+    if (WantsNewToken(why) && !std::exchange(signed_in_again_, true)) return SignInFrom(0);
+    then_(std::move(why));
+  }
+
+  void SignInFrom(std::size_t part) {
+    if (part == request_.parts.size()) return Send();
+    const std::string& space = request_.parts[part].space;
+    const SpaceUsers::User user = core_.space_users.Of(space);
+    if (user.name.empty()) return SignInFrom(part + 1);
+    const auto go_on = [self = shared_from_this(), part](const Reply<Done>& done) {
+      done.ok() ? self->SignInFrom(part + 1) : self->OnRefused(done.error());
+    };
+    SignInTo{space, user.name, user.password}.Begin(core_, go_on, WithTimeLeft());
+  }
+
+  CallOptions WithTimeLeft() const {
+    CallOptions options = options_;
+    const std::chrono::nanoseconds spent = std::chrono::steady_clock::now() - began_;
+    if (options.timeout != kNoTimeout) options.timeout = std::max(options.timeout - spent, std::chrono::nanoseconds(1));
+    return options;
+  }
+
+  Client::Core& core_;
+  Across request_;
+  const Callback<CommittedAcross> then_;
+  CallOptions options_;
+  const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
+  Method method_{path::kTransactionsRun, true};
+  bool may_have_happened_ = false;
+  bool signed_in_again_ = false;
+};
+
+}  // namespace
+}  // namespace quorate::client
+
+namespace quorate {
+
+std::string Across::NewId() {
+  thread_local std::random_device random;  // a generator would give a forked child its parent's ids
+  return txn::MakeTransactionId(client::WallMs(), std::uint64_t{random()} << 32 | random());
+}
+
+void Across::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
+  std::make_shared<client::AcrossCall>(core, *this, std::move(then), std::move(call))->Send();
+}
+
+void SignInTo::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
+  const auto keep = [&core, who = *this, then](std::string_view answer) {
+    std::string token;
+    if (!client::DecodeToken(answer, &token)) return false;
+    core.space_users.Set(who.space, {who.user, who.password, token});
+    then(Done());
+    return true;
+  };
+  const auto refused = [keep, then = std::move(then)](Error why) {
+    if (why.text != "etcdserver: authentication is not enabled") return then(std::move(why));
+    keep({});
+  };
+  net::CallMetadata there;
+  if (space != core.options().space) there.emplace_back("quorate-space", client::MetadataText(space));
+  client::BeginCall(core, {client::path::kAuthenticate, true}, client::EncodeSignIn(user, password), std::move(call),
+                    keep, refused, std::move(there));
+}
+
+}  // namespace quorate

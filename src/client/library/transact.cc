@@ -1,0 +1,124 @@
+// The interactive transaction of quorate/across.h. Each read asks, as its condition, that all which was read before
+// is still so: then all of it is of the moment of the last read, and one that writes nothing needs no commit.
+#include <quorate/across.h>
+
+#include <algorithm>
+#include <condition_variable>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <random>
+#include <utility>
+
+#include "client/library/space_draft.h"
+
+namespace quorate {
+namespace {
+
+using std::chrono::nanoseconds;
+using std::chrono::steady_clock;
+
+constexpr nanoseconds kConflictPauseMax = std::chrono::milliseconds(500);
+
+class OneTry final : public Draft {
+ public:
+  OneTry(Client& client, const TransactOptions& options, steady_clock::time_point began)
+      : client_(client), options_(options), began_(began) {}
+
+  // Without `succeeded`: somebody else came first.
+  Reply<CommittedAcross> Run(const std::function<void(Draft&)>& body) {
+    try {
+      body(*this);
+    } catch (const Over&) {
+      if (!end_) throw;  // of a transaction around this one
+    }
+    if (end_) return *end_;
+    if (std::ranges::none_of(spaces_, [](const auto& one) { return one.second.writes(); })) {
+      return CommittedAcross{.succeeded = true};
+    }
+    Across commit{.parts = {}, .revisions = options_.revisions, .classic = options_.classic};
+    for (const auto& [name, space] : spaces_) commit.parts.push_back(space.Commit(name));
+    return Send(std::move(commit));
+  }
+
+  std::vector<Found> Get(const std::vector<SpaceKeys>& wanted) override {
+    if (end_) throw Over();
+    if (wanted.empty()) return {};
+    Across read;
+    for (const auto& [name, space] : spaces_) {
+      if (space.has_read()) read.parts.push_back(space.Conditions(name));
+    }
+    std::vector<std::pair<std::size_t, std::size_t>> places;  // part and step
+    for (const auto& [space, keys] : wanted) {
+      auto part = std::ranges::find(read.parts, space, &SpacePart::space);
+      if (part == read.parts.end()) part = read.parts.insert(part, SpacePart{space});
+      places.emplace_back(part - read.parts.begin(), part->txn.then_steps.size());
+      part->txn.then_steps.push_back({quorate::Get{keys}});
+    }
+    const Reply<CommittedAcross> answer = Send(std::move(read));
+    if (!answer.ok() || !answer->succeeded) Leave(answer);
+    std::vector<Found> found;
+    for (std::size_t i = 0; i < wanted.size(); ++i) {
+      const CommittedInSpace& part = answer->parts[places[i].first];
+      if (part.results_lost) Leave(Error{ErrorCode::kResourceExhausted, "that is too much to read in one request"});
+      found.push_back(spaces_[wanted[i].space].Read(wanted[i].keys, part.at<Found>(places[i].second), part));
+    }
+    return found;
+  }
+
+  void Put(const std::string& space, const std::string& key, std::string value, std::int64_t lease) override {
+    spaces_[space].Write({key, std::move(value), lease});
+  }
+  void Delete(const std::string& space, const Keys& keys) override { spaces_[space].Erase(keys); }
+  void Fence(const std::string& space, FencingToken token) override { spaces_[space].Show(std::move(token)); }
+
+ private:
+  struct Over {};  // no std::exception: it passes the body's own handlers
+
+  [[noreturn]] void Leave(const Reply<CommittedAcross>& end) {
+    end_ = end;
+    throw Over();
+  }
+  Reply<CommittedAcross> Send(Across request) {
+    if (options_.stop.stop_requested()) return Error{ErrorCode::kCancelled, "context canceled"};
+    const nanoseconds left = options_.timeout - (steady_clock::now() - began_);
+    if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "context deadline exceeded"};
+    return client_.Do(std::move(request), {options_.timeout == kNoTimeout ? kNoTimeout : left, options_.stop});
+  }
+
+  Client& client_;
+  const TransactOptions& options_;
+  const steady_clock::time_point began_;  // the first try
+  std::map<std::string, client::SpaceDraft> spaces_;
+  std::optional<Reply<CommittedAcross>> end_;  // a body that catches everything cannot go on to a commit
+};
+
+void PauseUpTo(nanoseconds longest, const std::stop_token& stop) {
+  thread_local std::mt19937_64 random{std::random_device()()};
+  const nanoseconds pause(std::uniform_int_distribution<std::int64_t>(0, longest.count())(random));
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any().wait_for(lock, stop, pause, [] { return false; });
+}
+
+}  // namespace
+
+Reply<CommittedAcross> Transact(Client& client, const std::function<void(Draft&)>& body,
+                                const TransactOptions& options) {
+  const steady_clock::time_point began = steady_clock::now();
+  nanoseconds pause{0};
+  for (int tries = 1;; ++tries) {
+    const steady_clock::time_point tried = steady_clock::now();
+    Reply<CommittedAcross> end = OneTry(client, options, began).Run(body);
+    if (!end.ok() || end->succeeded) return end;
+    // In units of a try, which is as long as others need to get through, however far away the cluster is.
+    const nanoseconds took = steady_clock::now() - tried;
+    pause = std::min(4 * std::max(pause, took), kConflictPauseMax);
+    if (steady_clock::now() - began + pause + took >= options.timeout) {
+      return Error{ErrorCode::kAborted, "others changed what was read, in each of " + std::to_string(tries) + " tries"};
+    }
+    PauseUpTo(pause, options.stop);
+  }
+}
+
+}  // namespace quorate
