@@ -1,4 +1,4 @@
-// `quorate dtx`: transactions over databases and keys, as an operator sees them.
+// `quorate dtx`: transactions across spaces and databases, as an operator sees them.
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <cstdlib>
@@ -11,6 +11,7 @@
 #include "cli/commands.h"
 #include "cli/connection.h"
 #include "cli/dtx_drivers.h"
+#include "cli/dtx_spaces.h"
 #include "cli/endpoint_print.h"
 #include "cli/json.h"
 #include "cli/output.h"
@@ -73,13 +74,15 @@ void PrintEntry(const txn::Entry& entry, bool json) {
 int List(const DtxArguments& arguments) {
   const Result<Ledger> open = Open(arguments);
   if (!open.ok()) return FailToRun("dtx ls", open.status().message());
+  const int held = ListHeld(*open->client, arguments.json);  // first: it needs no quorum
+  if (held == kExitCouldNotRun) return held;
   const Result<std::vector<txn::Entry>> entries =
       arguments.all ? open->ledger->Read(txn::AllEntries(""), kListed) : open->ledger->ReadOpen(kListed);
   if (!entries.ok()) return Fail("dtx ls", entries.status());
   for (const txn::Entry& entry : *entries) PrintEntry(entry, arguments.json);
   if (entries->size() == kListed)
     std::fprintf(stderr, "there are more: these are the oldest %lld\n", static_cast<long long>(kListed));
-  return kExitGood;
+  return held;
 }
 
 int Show(const DtxArguments& arguments) {
@@ -97,6 +100,7 @@ int Show(const DtxArguments& arguments) {
   }
   if (!attempts->empty()) return kExitGood;
   std::fprintf(stderr, "%s is expired: it was never begun, or is over for more than a day\n", arguments.id.c_str());
+  std::fputs("one of spaces alone is not shown here: run it again with its --id\n", stderr);
   return kExitRefused;
 }
 
@@ -135,7 +139,7 @@ int Resolve(const DtxArguments& arguments) {
 }  // namespace
 
 void AddDtx(CLI::App& app, Action* action) {
-  CLI::App* const dtx = app.add_subcommand("dtx", "Transactions over databases and keys.");
+  CLI::App* const dtx = app.add_subcommand("dtx", "Transactions across spaces and databases.");
   dtx->require_subcommand(1);
   auto arguments = std::make_shared<DtxArguments>();
   const auto add = [&](const char* name, const char* about, std::function<int()> run) {
@@ -143,9 +147,10 @@ void AddDtx(CLI::App& app, Action* action) {
     command->callback([action, run = std::move(run)] { *action = run; });
     return command;
   };
-  CLI::App* const ls = add("ls", "Those that are open.", [arguments] { return List(*arguments); });
+  CLI::App* const ls = add("ls", "Those that are open, and the keys that they hold since when.",
+                           [arguments] { return List(*arguments); });
   ls->add_flag("--all", arguments->all, "also those that are decided");
-  CLI::App* const show = add("show", "What became of one.", [arguments] { return Show(*arguments); });
+  CLI::App* const show = add("show", "What became of one with databases.", [arguments] { return Show(*arguments); });
   show->add_option("ID", arguments->id, "the transaction")->required();
   CLI::App* const resolve = add("resolve", "Decide where nobody else can; recorded with who and why.",
                                 [arguments] { return Resolve(*arguments); });

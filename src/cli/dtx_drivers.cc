@@ -11,26 +11,26 @@
 #include <vector>
 
 #include "cli/connection.h"
+#include "cli/dtx_spaces.h"
 #include "server/databases/drivers_process.h"
 #include "server/databases/ledger_server.h"
 
 namespace quorate::cli {
 namespace {
 
-struct DriversArguments : ConnectionArguments {
+struct DriversArguments : RunArguments {
   std::string databases;
-  std::string steps;
-  std::string id;
-  std::string limit;
-  std::string password_file;
-  bool dry_run = false;
   // Of serve.
   std::string listen = "127.0.0.1:2381";
   std::string cert_file;
   std::string key_file;
 };
 
-Status CheckPassword(const DriversArguments& arguments) {
+Status CheckForDrivers(const DriversArguments& arguments) {
+  if (!arguments.space.empty() && arguments.space != "default") {
+    return Status::InvalidArgument(
+        "with databases, transactions are decided in default: name spaces in the steps, not by --space");
+  }
   if (arguments.password.empty() && arguments.user.find(':') == std::string::npos) return {};
   return Status::InvalidArgument("a password is given by --password-file: others can see a command's words");
 }
@@ -57,7 +57,7 @@ std::vector<std::string> WordsOf(const DriversArguments& arguments) {
 
 // In the place of this program.
 int Become(const std::string& what, const DriversArguments& arguments) {
-  if (const Status good = CheckPassword(arguments); !good.ok()) return FailToRun("dtx " + what, good.message());
+  if (const Status good = CheckForDrivers(arguments); !good.ok()) return FailToRun("dtx " + what, good.message());
   std::vector<std::string> words = WordsOf(arguments);
   words.insert(words.begin(), {server::DriversProgram(), what});
   std::vector<char*> raw;
@@ -69,9 +69,15 @@ int Become(const std::string& what, const DriversArguments& arguments) {
                                       ": it is a program of its own, which knows the databases");
 }
 
+int RunFile(const DriversArguments& arguments) {
+  if (arguments.databases.empty()) return RunInSpaces(arguments);
+  if (arguments.commit == "one-round") return FailToRun("dtx run", "with --databases a commit has two rounds");
+  return Become("run", arguments);
+}
+
 int Serve(const DriversArguments& arguments) {
   const auto refuse = [](const Status& why) { return FailToRun("dtx serve", why.message()); };
-  if (const Status good = CheckPassword(arguments); !good.ok()) return refuse(good);
+  if (const Status good = CheckForDrivers(arguments); !good.ok()) return refuse(good);
   server::LedgerServerOptions options;
   const Result<env::HostPort> listen = env::ParseHostPort(arguments.listen);
   if (!listen.ok()) return refuse(listen.status());
@@ -98,8 +104,11 @@ void AddDriversCommands(CLI::App& dtx, Action* action) {
     command->add_option("--password-file", arguments->password_file, "of --user");
     return command;
   };
-  CLI::App* const run = add("run", "Carry out the steps of a file: all of them, or none.",
-                            [arguments] { return Become("run", *arguments); });
+  CLI::App* const run =
+      add("run", "Carry out the steps of a file: all of them, or none.", [arguments] { return RunFile(*arguments); });
+  run->get_option("--databases")->required(false);
+  run->add_option("--commit", arguments->commit, "of spaces alone: one-round, or classic two-phase commit to compare")
+      ->check(CLI::IsMember({"one-round", "classic"}));
   run->add_option("FILE", arguments->steps, "the steps, as docs/transactions.md has them")->required();
   run->add_option("--id", arguments->id, "of your own: with the same one it never happens twice");
   run->add_option("--limit", arguments->limit, "seconds that it may take (30)");

@@ -24,15 +24,16 @@ constexpr Kind kKinds[] = {
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes --quota "},
-    {FlagKind::kList, " --endpoints --to --peer --pids --ignore --servers --voters --on SERVERS ENDPOINT DESTINATION "},
+    {FlagKind::kList,
+     " --endpoints --to --across --peer --pids --ignore --servers --voters --on SERVERS ENDPOINT DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
-     "--spaces "
+     "--spaces --accounts "
      "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep --if-version REVISION "
      "--copies --moves-at-once TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
-     "--space --from-space --dest-space "
+     "--space --from-space --dest-space --commit "
      "--from-cacert --from-cert --from-key --from-user --from-password --new-user-password --config --consistency "
      "--node --node-meta --advertise --config-dir --token-file --from-token-file --default-token-file "
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "

@@ -59,7 +59,7 @@ std::string ProgressRequest() {
 }
 
 Status Unknown(const Status& status) {
-  return {status.code(), status.message() + " (it is unknown whether the request took effect)"};
+  return {status.code(), status.message() + kEffectUnknown};
 }
 
 }  // namespace

@@ -38,6 +38,9 @@ struct ClientOptions {
   std::vector<std::pair<std::string, std::string>> metadata = {};  // goes with each call: fence_metadata.h
 };
 
+// How the error of a write ends that may have happened all the same.
+inline constexpr char kEffectUnknown[] = " (it is unknown whether the request took effect)";
+
 class EtcdClient {
  public:
   EtcdClient(std::vector<Endpoint> endpoints, ClientOptions options);  // REQUIRES an endpoint

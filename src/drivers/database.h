@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "dtx/database_values.h"
 #include "txn/names.h"
 #include "txn/recovery.h"
 
@@ -20,23 +21,8 @@ namespace quorate::drivers {
 
 inline constexpr int kPatienceSeconds = 10;
 
-struct DatabaseConfig {
-  std::string name;  // in transactions
-  std::string kind;  // "postgresql" or "mariadb"
-  std::string host;  // a name, an address, or the folder or file of a socket
-  std::uint16_t port = 0;
-  std::string user;
-  std::string password;
-  std::string database;
-  std::string ca_file;  // with it the server has to prove who it is
-  std::string cert_file;
-  std::string key_file;
-};
-
-struct Statement {
-  std::string text;                     // with the database's own marks for parameters: $1 or ?
-  std::vector<std::string> parameters;  // never part of the text
-};
+using dtx::DatabaseConfig;
+using dtx::Statement;
 
 // Its own connection, for one transaction. What is not prepared is gone with it.
 class Session {

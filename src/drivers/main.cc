@@ -14,7 +14,7 @@
 #include "client/etcd_client.h"
 #include "drivers/recoverer.h"
 #include "drivers/run.h"
-#include "drivers/settings.h"
+#include "dtx/settings.h"
 #include "env/posix/tls_context.h"
 
 namespace quorate::drivers {
@@ -42,7 +42,7 @@ int Refuse(const Status& status) {
   return 2;
 }
 
-Result<std::unique_ptr<client::EtcdClient>> Connect(const Arguments& arguments) {
+Result<client::StoreAccess> AccessOf(const Arguments& arguments) {
   std::shared_ptr<env::TlsContext> tls;
   if (!arguments.cacert.empty() || !arguments.cert.empty()) {
     env::TlsOptions options;
@@ -58,11 +58,11 @@ Result<std::unique_ptr<client::EtcdClient>> Connect(const Arguments& arguments) 
   client::ClientOptions options;
   options.user = arguments.user;
   if (!arguments.password_file.empty()) {
-    Result<std::string> password = ReadSecret(arguments.password_file);
+    Result<std::string> password = dtx::ReadSecret(arguments.password_file);
     if (!password.ok()) return password.status();
     options.password = *std::move(password);
   }
-  return std::make_unique<client::EtcdClient>(*std::move(endpoints), std::move(options));
+  return client::StoreAccess{*std::move(endpoints), std::move(options)};
 }
 
 std::string HostName() {
@@ -101,15 +101,15 @@ int Main(int argc, char** argv) {
   run->add_flag("--dry-run", arguments.run.dry_run, "only say what would be done");
   CLI11_PARSE(app, argc, argv);
 
-  const Result<std::vector<DatabaseConfig>> databases = ReadDatabases(arguments.databases);
+  const Result<std::vector<DatabaseConfig>> databases = dtx::ReadDatabases(arguments.databases);
   if (!databases.ok()) return Refuse(databases.status());
-  const Result<std::unique_ptr<client::EtcdClient>> store = Connect(arguments);
+  const Result<client::StoreAccess> store = AccessOf(arguments);
   if (!store.ok()) return Refuse(store.status());
   if (run->parsed()) {
-    const Result<Steps> steps = ReadSteps(arguments.steps, *databases);
+    const Result<dtx::Steps> steps = dtx::ReadSteps(arguments.steps, *databases);
     if (!steps.ok()) return Refuse(steps.status());
     arguments.run.limit_ms = static_cast<std::uint64_t>(arguments.limit_seconds * 1'000);
-    return RunSteps(**store, *databases, *steps, arguments.run);
+    return RunSteps(*store, *databases, *steps, arguments.run);
   }
   for (const int signal : {SIGTERM, SIGINT}) ::signal(signal, [](int) { g_stop = true; });
   if (arguments.with_parent) {
@@ -117,7 +117,8 @@ int Main(int argc, char** argv) {
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != parent) return 0;  // it had gone before
   }
-  Recover(**store, arguments.name.empty() ? HostName() : arguments.name, *databases, g_stop);
+  client::EtcdClient members(store->endpoints, store->options);
+  Recover(members, arguments.name.empty() ? HostName() : arguments.name, *databases, g_stop);
   return 0;
 }
 

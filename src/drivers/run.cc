@@ -16,6 +16,11 @@
 namespace quorate::drivers {
 namespace {
 
+using dtx::Steps;
+
+// All spaces together are one participant. No database has this name.
+constexpr char kSpaces[] = "the spaces";
+
 // One database's part, used by one thread at a time.
 struct Part {
   const Steps::OfDatabase* steps = nullptr;
@@ -44,14 +49,22 @@ std::string DigestOf(const Steps& steps) {
       for (const std::string& parameter : statement.parameters) add('p', parameter);
     }
   }
+  for (Steps::OfSpace one : steps.spaces) {
+    one.part.clear_fence();
+    add('k', one.part.SerializeAsString());
+  }
   return txn::DigestOf(all);
 }
 
 class Runner {
  public:
-  Runner(client::EtcdClient& store, const std::vector<DatabaseConfig>& databases, const Steps& steps,
+  Runner(const client::StoreAccess& store, const std::vector<DatabaseConfig>& databases, const Steps& steps,
          const RunOptions& options)
-      : ledger_(store), steps_(steps), options_(options), began_ms_(dtx::WallMs()) {
+      : store_(store.endpoints, store.options),
+        spaces_(store, steps.spaces, options.limit_ms),
+        steps_(steps),
+        options_(options),
+        began_ms_(dtx::WallMs()) {
     for (const Steps::OfDatabase& one : steps.databases) {
       Part& part = parts_[one.database];
       part.steps = &one;
@@ -67,7 +80,9 @@ class Runner {
   int Run() {
     std::printf("transaction %s\n", id_.c_str());
     std::fflush(stdout);
-    txn::TwoPhase core(names_);
+    std::vector<std::string> participants = names_;
+    if (!steps_.spaces.empty()) participants.emplace_back(kSpaces);
+    txn::TwoPhase core(participants);
     for (std::vector<txn::Order> orders = core.Next(); !orders.empty(); orders = core.Next()) {
       std::vector<std::future<txn::Said>> of_databases;
       for (const txn::Order& order : orders) {
@@ -89,6 +104,7 @@ class Runner {
 
  private:
   txn::Said Do(const txn::Order& order) {
+    if (order.database == kSpaces) return DoInSpaces(order.step);
     Part& part = parts_.at(order.database);
     switch (order.step) {
       case txn::Step::kWork:
@@ -102,6 +118,19 @@ class Runner {
         part.session.reset();
         return txn::Said::kYes;
     }
+  }
+
+  // Keys are held after all rows are: who holds keys waits for no database, so the two cannot block each other.
+  txn::Said DoInSpaces(txn::Step step) {
+    if (step != txn::Step::kPrepare) {
+      if (spaces_asked_) spaces_.Finish(id_, attempt_);
+      return txn::Said::kYes;
+    }
+    spaces_asked_ = true;
+    const Result<v1::RunResponse> vote = spaces_.Prepare(id_, attempt_);
+    if (vote.ok() && vote->succeeded()) return txn::Said::kYes;
+    spaces_why_ = vote.ok() ? "a compare does not hold" : vote.status().message();
+    return txn::Said::kUnknown;  // some may hold their keys, until the ledger's word
   }
 
   DatabaseAnswer Work(Part* part) {
@@ -159,7 +188,9 @@ class Runner {
                                    .wanted = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort,
                                    .with_program = commit,
                                    .digest = commit ? DigestOf(steps_) : "",
-                                   .why = commit ? "" : "a database said no",
+                                   .why = commit                ? ""
+                                          : spaces_why_.empty() ? "a database said no"
+                                                                : "a space said no",
                                    .now_ms = dtx::WallMs()};
     const auto decided = ledger_.Decide(arguments, commit ? &steps_.keys : nullptr);
     if (decided.ok()) {
@@ -177,6 +208,7 @@ class Runner {
     for (const auto& [name, part] : parts_) {
       if (!part.why.empty()) std::fprintf(stderr, "%s: %s\n", name.c_str(), part.why.c_str());
     }
+    if (!spaces_why_.empty()) std::fprintf(stderr, "%s\n", spaces_why_.c_str());
     if (!why_.empty()) std::fprintf(stderr, "%s\n", why_.c_str());
     if (refused_) return 2;
     switch (outcome) {
@@ -192,7 +224,11 @@ class Runner {
     }
   }
 
-  client::LedgerClient ledger_;
+  client::EtcdClient store_;
+  client::LedgerClient ledger_{store_};
+  client::SpaceSteps spaces_;
+  bool spaces_asked_ = false;
+  std::string spaces_why_;
   const Steps& steps_;
   const RunOptions options_;
   const std::uint64_t began_ms_;
@@ -207,6 +243,7 @@ class Runner {
 
 void Show(const Steps& steps) {
   std::printf("%d compares, %d operations on keys\n", steps.keys.compare_size(), steps.keys.success_size());
+  for (const Steps::OfSpace& one : steps.spaces) std::puts(dtx::Summary(one).c_str());
   for (const Steps::OfDatabase& one : steps.databases) {
     for (const Statement& statement : one.statements) {
       std::printf("%s: %s", one.database.c_str(), statement.text.c_str());
@@ -218,7 +255,7 @@ void Show(const Steps& steps) {
 
 }  // namespace
 
-int RunSteps(client::EtcdClient& store, const std::vector<DatabaseConfig>& databases, const Steps& steps,
+int RunSteps(const client::StoreAccess& store, const std::vector<DatabaseConfig>& databases, const Steps& steps,
              const RunOptions& options) {
   if (!options.id.empty() && !txn::MadeAtMs(options.id)) {
     std::fputs("an id is milliseconds since 1970, a dash and 1 to 22 letters or digits: 1766327211123-4f2a9c\n",

@@ -7,8 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "client/etcd_client.h"
-#include "drivers/settings.h"
+#include "client/ledger/space_steps.h"
+#include "drivers/database.h"
+#include "dtx/settings.h"
 
 namespace quorate::drivers {
 
@@ -18,7 +19,7 @@ struct RunOptions {
   bool dry_run = false;
 };
 // Exit status: 0 committed, 1 aborted, 2 could not run, 3 nobody knows yet: ask for the id that was printed.
-int RunSteps(client::EtcdClient& store, const std::vector<DatabaseConfig>& databases, const Steps& steps,
+int RunSteps(const client::StoreAccess& store, const std::vector<DatabaseConfig>& databases, const dtx::Steps& steps,
              const RunOptions& options);
 
 }  // namespace quorate::drivers

@@ -445,6 +445,7 @@ void AddBench(CLI::App& app, Action* action) {
   AddCompare(*bench, action);
   AddFill(*bench, action);
   AddFanOut(*bench, action);
+  AddDtxLoad(*bench, action);
   AddRangeLoad(*bench, action);
   AddLeaseStorm(*bench, action);
   AddLockLoad(*bench, action);

@@ -35,6 +35,7 @@ inline JsonObject ErrorsToJson(const ErrorCounts& errors) {
 
 // The commands of service_commands.cc.
 void AddFanOut(CLI::App& bench, Action* action);
+void AddDtxLoad(CLI::App& bench, Action* action);
 void AddRangeLoad(CLI::App& bench, Action* action);
 void AddLockLoad(CLI::App& bench, Action* action);
 void AddLeaseStorm(CLI::App& bench, Action* action);

@@ -1,10 +1,11 @@
-// `quorate bench watch`, `range`, `leases` and `locks`: what single puts and gets do not show.
+// `quorate bench watch`, `range`, `leases`, `locks` and `dtx`: what single puts and gets do not show.
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "cli/bench/dtx_load.h"
 #include "cli/bench/fan_out.h"
 #include "cli/bench/lease_storm.h"
 #include "cli/bench/lock_load.h"
@@ -134,6 +135,30 @@ int Print(const LockLoadReport& report, bool json) {
   return report.two_holders > 0 || report.old_tokens > 0 || report.grants == 0 ? kExitRefused : kExitGood;
 }
 
+int Print(const DtxLoadReport& report, bool json) {
+  const auto commits = static_cast<double>(report.commits);
+  const double each = report.commits == 0 ? 0 : 1 / commits;
+  if (json) {
+    JsonObject out;
+    out.Add("op", "dtx").Add("seconds", report.seconds).Add("ops", report.commits).Add("tries", report.tries);
+    out.Add("ops_per_s", commits / report.seconds).Add("server_cpu_us_per_op", report.server_cpu_seconds * 1e6 * each);
+    out.Add("p50_ms", Milliseconds(report.p50_ns)).Add("p99_ms", Milliseconds(report.p99_ns));
+    out.Add("whole", report.whole);
+    out.Add("error_count", CountErrors(report.errors)).Add("errors", ErrorsToJson(report.errors));
+    AddUsage(report, report.seconds, &out);
+    std::puts(out.Line().c_str());
+  } else {
+    std::printf("%.0f transactions/s of %.2f tries each; p50 %.3f ms  p99 %.3f ms\n  %s\n", commits / report.seconds,
+                static_cast<double>(report.tries) * each, Milliseconds(report.p50_ns), Milliseconds(report.p99_ns),
+                report.whole ? "the spaces agree" : "WRONG: a transaction has left a half");
+    PrintUsage(report, report.seconds);
+    for (const auto& [kind, count] : report.errors) {
+      std::printf("  error    %llu x %s\n", static_cast<unsigned long long>(count), kind.c_str());
+    }
+  }
+  return !report.whole || report.commits == 0 ? kExitRefused : kExitGood;
+}
+
 template <class Options, class Load>
 int RunService(const std::string& name, ServiceLoad<Options>& arguments, const Load& load) {
   Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
@@ -198,6 +223,30 @@ void AddFanOut(CLI::App& bench, Action* action) {
       "Examples:\n"
       "  quorate bench watch --watches 10000\n"
       "  quorate bench watch --watches 100000 --keys 100000 --conns 100 --writers 8 --inflight 32");
+}
+
+void AddDtxLoad(CLI::App& bench, Action* action) {
+  const auto arguments = std::make_shared<ServiceLoad<DtxLoadOptions>>();
+  DtxLoadOptions& options = arguments->options;
+  const auto load = [arguments](const DtxLoadOptions& given) { return RunDtxLoad(arguments->connection, given); };
+  CLI::App* command = AddService(bench, action, "dtx", "Run transactions across spaces, and check that they are whole.",
+                                 load, arguments);
+  const auto add = [command](const char* name, auto& value, const char* about, const CLI::Validator& check) {
+    command->add_option(name, value, about)->check(check)->capture_default_str();
+  };
+  command->add_option("--across", options.spaces, "spaces without users: each transaction puts a key into all")
+      ->required();
+  add("--clients", options.clients, "each has one transaction at a time", CLI::Range(1, 1000));
+  add("--commit", options.commit, "the protocol", CLI::IsMember({"one-round", "classic"}));
+  add("--seconds", options.seconds, "measured time", CLI::Range(0.1, 86400.0));
+  add("--warmup", options.warmup_seconds, "time before it that is not measured", CLI::Range(0.0, 3600.0));
+  command->add_option("--accounts", options.accounts, "instead: read two of so many, and transfer between them")
+      ->check(CLI::Range(2, 100'000));
+  command->add_flag("--read-only", options.read_only, "instead: get a key of all")->excludes("--accounts");
+  command->footer(
+      "Members may be killed meanwhile. Exit status 1: at the end the spaces do not agree.\n"
+      "Example:\n"
+      "  quorate bench dtx --across eu,us --clients 64 --accounts 10");
 }
 
 void AddRangeLoad(CLI::App& bench, Action* action) {

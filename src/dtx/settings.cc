@@ -1,4 +1,4 @@
-#include "drivers/settings.h"
+#include "dtx/settings.h"
 
 #include <toml++/toml.h>
 
@@ -14,11 +14,12 @@
 #include <string_view>
 #include <utility>
 
+#include "base/prefix.h"
 #include "base/text.h"
 #include "txn/ledger.h"
 #include "txn/names.h"
 
-namespace quorate::drivers {
+namespace quorate::dtx {
 namespace {
 
 Result<std::string> ReadText(const std::string& path) {
@@ -76,6 +77,15 @@ class Reader {
   Status status_;
 };
 
+std::string ReadPassword(Reader& reader, const toml::table& table) {
+  const std::string file = reader.Text(table, "password-file");
+  if (file.empty()) return {};
+  Result<std::string> password = ReadSecret(file);
+  if (password.ok()) return *std::move(password);
+  reader.Wrong(*table.get("password-file"), password.status().message());
+  return {};
+}
+
 DatabaseConfig ReadDatabase(Reader& reader, std::string name, const toml::table& table) {
   DatabaseConfig config;
   reader.OnlyThese(table,
@@ -98,20 +108,17 @@ DatabaseConfig ReadDatabase(Reader& reader, std::string name, const toml::table&
     reader.Wrong(table, config.name + " wants kind = \"postgresql\" or kind = \"mariadb\"");
   if (config.host.empty())
     reader.Wrong(table, config.name + " wants host = \"...\": a name, an address, or the path of its socket");
-  if (const std::string file = reader.Text(table, "password-file"); !file.empty()) {
-    Result<std::string> password = ReadSecret(file);
-    if (!password.ok()) reader.Wrong(*table.get("password-file"), password.status().message());
-    if (password.ok()) config.password = *std::move(password);
-  }
+  config.password = ReadPassword(reader, table);
   return config;
 }
 
 void ReadCompare(Reader& reader, const toml::table& table, etcdserverpb::Compare* compare) {
-  reader.OnlyThese(table, {"key", "value", "version", "mod-revision", "exists"});
+  reader.OnlyThese(table, {"space", "key", "value", "version", "mod-revision", "exists"});
   compare->set_key(reader.Text(table, "key"));
   if (compare->key().empty()) reader.Wrong(table, "a compare wants a key");
   compare->set_result(etcdserverpb::Compare::EQUAL);
-  if (table.size() != 2) reader.Wrong(table, "a compare has a key and one of value, version, mod-revision, exists");
+  if (table.size() != (table.contains("space") ? 3 : 2))
+    reader.Wrong(table, "a compare has a key and one of value, version, mod-revision, exists");
   if (table.contains("value")) {
     compare->set_target(etcdserverpb::Compare::VALUE);
     compare->set_value(reader.Text(table, "value"));
@@ -150,6 +157,7 @@ std::string ReadWrittenKey(Reader& reader, const toml::table& table, const std::
 void ReadStatement(Reader& reader, const toml::table& table, const std::vector<DatabaseConfig>& databases,
                    Steps* steps) {
   reader.OnlyThese(table, {"database", "sql", "parameters"});
+  if (databases.empty()) reader.Wrong(table, "a statement wants --databases, the file that names the databases");
   const std::string name = reader.Text(table, "database");
   if (std::none_of(databases.begin(), databases.end(), [&name](const auto& one) { return one.name == name; }))
     reader.Wrong(table, "there is no database \"" + name + "\" in the file of databases");
@@ -168,6 +176,81 @@ void ReadStatement(Reader& reader, const toml::table& table, const std::vector<D
   auto of = std::find_if(all.begin(), all.end(), [&name](const auto& one) { return one.database == name; });
   if (of == all.end()) of = all.insert(all.end(), {name, {}});
   of->statements.push_back(std::move(statement));
+}
+
+// What it finds is told whether the compares hold or not.
+void ReadGet(Reader& reader, const toml::table& table, v1::Part* part) {
+  reader.OnlyThese(table, {"space", "key", "prefix"});
+  const std::string key = reader.Text(table, "key");
+  const std::string prefix = reader.Text(table, "prefix");
+  if (key.empty() == prefix.empty()) reader.Wrong(table, "a get wants a key or a prefix");
+  etcdserverpb::RangeRequest& range = *part->add_success()->mutable_request_range();
+  range.set_key(key + prefix);
+  if (!prefix.empty()) range.set_range_end(PrefixEnd(prefix));
+  *part->add_failure()->mutable_request_range() = range;
+}
+
+void ReadKeyStep(Reader& reader, std::string_view kind, const toml::table& table, v1::Part* part) {
+  if (kind == "compare") return ReadCompare(reader, table, part->add_compare());
+  if (kind == "get") return ReadGet(reader, table, part);
+  if (kind == "delete") {
+    reader.OnlyThese(table, {"space", "key"});
+    return part->add_success()->mutable_request_delete_range()->set_key(ReadWrittenKey(reader, table, "delete"));
+  }
+  reader.OnlyThese(table, {"space", "key", "value"});
+  etcdserverpb::PutRequest& put = *part->add_success()->mutable_request_put();
+  put.set_key(ReadWrittenKey(reader, table, "put"));
+  put.set_value(reader.Text(table, "value"));
+}
+
+auto FindSpace(Steps& steps, const std::string& name) {
+  return std::ranges::find_if(steps.spaces, [&name](const Steps::OfSpace& one) { return one.part.space() == name; });
+}
+
+v1::Part* PartOf(Reader& reader, const toml::table& step, const std::string& own, Steps* steps) {
+  const std::string name = step.contains("space") ? reader.Text(step, "space") : own;
+  // An empty one is mostly a variable that was not set: it must not mean another space.
+  if (step.contains("space") && (name.empty() || std::ranges::any_of(name, [](char c) { return c <= ' ' || c > '~'; })))
+    reader.Wrong(*step.get("space"), "that is no name of a space");
+  if (const auto known = FindSpace(*steps, name); known != steps->spaces.end()) return &known->part;
+  v1::Part& part = steps->spaces.emplace_back().part;
+  part.set_space(name);
+  return &part;
+}
+
+void ReadSpace(Reader& reader, const toml::table& table, Steps* steps) {
+  reader.OnlyThese(table, {"name", "user", "password-file", "fence"});
+  const auto space = FindSpace(*steps, reader.Text(table, "name"));
+  if (space == steps->spaces.end() || space->part.space().empty())
+    return reader.Wrong(table, "[[space]] wants the name of a space that a step names; beside databases not default");
+  if (!space->user.empty() || !space->part.fence().empty()) reader.Wrong(table, "this space has a [[space]] already");
+  if (table.contains("user") != table.contains("password-file"))
+    reader.Wrong(table, "user and password-file go together");
+  space->user = reader.Text(table, "user");
+  space->password = ReadPassword(reader, table);
+  space->part.set_fence(reader.Text(table, "fence"));
+}
+
+std::vector<const toml::table*> StepsOfKind(Reader& reader, std::string_view kind) {
+  const toml::node* const node = reader.table().get(kind);
+  if (node == nullptr) return {};
+  const toml::array* const list = node->as_array();
+  if (list == nullptr || (!list->empty() && !list->is_array_of_tables())) {
+    reader.Wrong(*node, "each step begins with its kind in double brackets: [[" + std::string(kind) + "]]");
+    return {};
+  }
+  std::vector<const toml::table*> tables;
+  for (const toml::node& one : *list) tables.push_back(one.as_table());
+  return tables;
+}
+
+// The keys of the space that has the ledger need no vote: they are written with the decision.
+void TakeLedgersKeys(const std::string& own, Steps* steps) {
+  const auto space = FindSpace(*steps, own);
+  if (space == steps->spaces.end()) return;
+  steps->keys.mutable_compare()->Swap(space->part.mutable_compare());
+  steps->keys.mutable_success()->Swap(space->part.mutable_success());
+  steps->spaces.erase(space);
 }
 
 }  // namespace
@@ -195,39 +278,32 @@ Result<std::vector<DatabaseConfig>> ReadDatabases(const std::string& path) {
   return databases;
 }
 
-Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfig>& databases) {
+Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfig>& databases, const std::string& own) {
   Result<Reader> reader = Reader::Open(path);
   if (!reader.ok()) return reader.status();
+  const std::string unnamed = own.empty() && !databases.empty() ? "default" : own;
   Steps steps;
-  reader->OnlyThese(reader->table(), {"compare", "put", "delete", "statement"});
-  for (const auto& [kind, node] : reader->table()) {
-    const toml::array* const list = node.as_array();
-    if (list == nullptr) {
-      reader->Wrong(node, "each step begins with its kind in double brackets: [[statement]]");
-      break;
-    }
-    for (const toml::node& one : *list) {
-      const toml::table* const table = one.as_table();
-      if (table == nullptr) {
-        reader->Wrong(one, "each step begins with its kind in double brackets: [[statement]]");
-      } else if (kind == "compare") {
-        ReadCompare(*reader, *table, steps.keys.add_compare());
-      } else if (kind == "statement") {
-        ReadStatement(*reader, *table, databases, &steps);
-      } else if (kind == "put") {
-        reader->OnlyThese(*table, {"key", "value"});
-        etcdserverpb::PutRequest& put = *steps.keys.add_success()->mutable_request_put();
-        put.set_key(ReadWrittenKey(*reader, *table, "put"));
-        put.set_value(reader->Text(*table, "value"));
-      } else if (kind == "delete") {
-        reader->OnlyThese(*table, {"key"});
-        steps.keys.add_success()->mutable_request_delete_range()->set_key(ReadWrittenKey(*reader, *table, "delete"));
-      }
+  reader->OnlyThese(reader->table(), {"compare", "get", "put", "delete", "statement", "space"});
+  for (const std::string_view kind : {"compare", "get", "delete", "put"}) {
+    for (const toml::table* const table : StepsOfKind(*reader, kind)) {
+      if (kind == "get" && !databases.empty()) reader->Wrong(*table, "a get is for spaces alone, without --databases");
+      ReadKeyStep(*reader, kind, *table, PartOf(*reader, *table, unnamed, &steps));
     }
   }
+  for (const toml::table* const table : StepsOfKind(*reader, "statement"))
+    ReadStatement(*reader, *table, databases, &steps);
+  const bool idle = std::ranges::all_of(steps.spaces, [](const auto& one) { return one.part.success().empty(); });
+  if (!databases.empty()) TakeLedgersKeys(unnamed, &steps);
+  for (const toml::table* const table : StepsOfKind(*reader, "space")) ReadSpace(*reader, *table, &steps);
   if (!reader->status().ok()) return reader->status();
-  if (steps.databases.empty() && steps.keys.success().empty()) return Status::InvalidArgument(path + " has no step");
+  if (steps.databases.empty() && idle) return Status::InvalidArgument(path + " has no step");
   return steps;
 }
 
-}  // namespace quorate::drivers
+std::string Summary(const Steps::OfSpace& space) {
+  const v1::Part& part = space.part;
+  return (part.space().empty() ? "" : part.space() + ": ") + std::to_string(part.compare_size()) + " compares, " +
+         std::to_string(part.success_size()) + " operations on keys";
+}
+
+}  // namespace quorate::dtx

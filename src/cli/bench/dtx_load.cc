@@ -1,0 +1,191 @@
+#include "cli/bench/dtx_load.h"
+
+#include <quorate/across.h>
+
+#include <algorithm>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <cstdlib>
+#include <deque>
+#include <mutex>
+#include <random>
+#include <thread>
+
+#include "base/quantities.h"
+#include "cli/bench/call_pump.h"
+#include "cli/bench/latency_histogram.h"
+#include "cli/bench/load.h"
+#include "dtx/host.h"
+#include "quorate/transactions.pb.h"
+#include "txn/names.h"
+
+namespace quorate::cli {
+namespace {
+
+constexpr std::uint64_t kDtxKeys = 4'096;  // used in turn: those under way do not meet
+constexpr std::size_t kDtxValueBytes = 128;
+
+// An account that is not there has nothing.
+std::int64_t SumOfAccounts(const Found& accounts) {
+  std::int64_t sum = 0;
+  for (const KeyValue& account : accounts.items) sum += std::strtoll(account.value.c_str(), nullptr, 10);
+  return sum;
+}
+
+class DtxLoad {
+ public:
+  DtxLoad(const ConnectionArguments& connection, const DtxLoadOptions& options) : options_(options) {
+    for (const std::string_view space : SplitList(options.spaces)) spaces_.emplace_back(space);
+    const bool anybody = connection.insecure_skip_verify;
+    const quorate::ClientOptions secured{.tls = {anybody, connection.cacert, connection.cert, connection.key, anybody}};
+    for (const std::string_view first : SplitList(connection.endpoints)) {
+      members_.emplace_back(std::string(first) + "," + connection.endpoints, secured);
+    }
+  }
+
+  Result<DtxLoadReport> Run() {
+    RETURN_IF_ERROR(InAllSpaces({quorate::Put{prefix_, "0"}}).status());
+    RETURN_IF_ERROR(options_.accounts == 0 ? RunApart() : RunTransfers());
+    const Result<CommittedAcross> left = InAllSpaces({quorate::Get{Keys::Prefix(prefix_)}});
+    if (!left.ok()) return left.status();
+    RETURN_IF_ERROR(InAllSpaces({quorate::Delete{Keys::Prefix(prefix_)}}).status());
+    report_.whole = IsWhole(*left);
+    report_.commits = times_.count();
+    report_.p50_ns = times_.Percentile(0.5);
+    report_.p99_ns = times_.Percentile(0.99);
+    return report_;
+  }
+
+ private:
+  using Seconds = std::chrono::duration<double>;
+
+  Result<CommittedAcross> InAllSpaces(const quorate::Step& step) {
+    Across request;
+    for (const std::string& space : spaces_) request.parts.push_back({space, {{}, {step}, {}}});
+    const auto answer = members_.front().Do(request, {std::chrono::minutes(1)});
+    if (answer.ok()) return *answer;
+    return Status(static_cast<StatusCode>(answer.error().code), answer.error().text);
+  }
+
+  bool IsWhole(const CommittedAcross& left) const {
+    std::int64_t sum = 0;
+    for (const CommittedInSpace& part : left.parts) {
+      if (options_.accounts != 0) {
+        sum += SumOfAccounts(part.at<Found>(0));
+      } else if (!std::ranges::equal(part.at<Found>(0).items, left.parts[0].at<Found>(0).items, {}, &KeyValue::value,
+                                     &KeyValue::value)) {
+        return false;
+      }
+    }
+    return sum == 0;
+  }
+
+  Status RunApart() {
+    boost::asio::io_context context{1};
+    const auto work = boost::asio::make_work_guard(context);
+    net::Reactor reactor(context);
+    const auto next = [this](CallPump::Job* job) {
+      *job = {client::path::kTransactionsRun, NextRequest()};
+      return true;
+    };
+    CallPump pump(reactor, options_.endpoints, {.conns = static_cast<int>(options_.clients)}, next,
+                  [this](const CallPump::Answer& answer) { Count(answer.status, answer.sent_ns, 1); });
+    pump.Open();
+    return Measure([&context](Seconds time) { context.run_for(duration_cast<std::chrono::nanoseconds>(time)); });
+  }
+
+  std::string NextRequest() {
+    const std::string key = prefix_ + std::to_string(++number_ % kDtxKeys);
+    std::string value = std::to_string(number_);
+    value.resize(kDtxValueBytes, '.');
+    request_.Clear();
+    if (!options_.read_only) request_.set_id(txn::MakeTransactionId(dtx::WallMs(), number_));
+    request_.set_classic(options_.commit == "classic");
+    for (const std::string& space : spaces_) {
+      v1::Part& part = *request_.add_parts();
+      part.set_space(space);
+      etcdserverpb::RequestOp& operation = *part.add_success();
+      if (options_.read_only) {
+        operation.mutable_request_range()->set_key(prefix_);
+      } else {
+        operation.mutable_request_put()->set_key(key);
+        operation.mutable_request_put()->set_value(value);
+      }
+    }
+    return request_.SerializeAsString();
+  }
+
+  Status RunTransfers() {
+    std::vector<std::jthread> clients;
+    clients.reserve(options_.clients);
+    for (std::size_t i = 0; i < options_.clients; ++i) {
+      clients.emplace_back([this, i](const std::stop_token& stop) {
+        std::mt19937_64 random(dtx::Random());
+        while (!stop.stop_requested()) Transfer(members_[i % members_.size()], random, stop);
+      });
+    }
+    return Measure([](Seconds time) { std::this_thread::sleep_for(time); });
+  }
+
+  void Transfer(quorate::Client& client, std::mt19937_64& random, const std::stop_token& stop) {
+    const auto account = [this](std::size_t i) {
+      return SpaceKeys{spaces_[i % spaces_.size()], prefix_ + std::to_string(i)};
+    };
+    const std::size_t first = random() % options_.accounts;
+    const SpaceKeys from = account(first);
+    const SpaceKeys to = account((first + 1 + random() % (options_.accounts - 1)) % options_.accounts);
+    const std::uint64_t began_ns = net::Reactor::NowNs();
+    std::uint64_t tries = 0;
+    const auto move_one = [&](Draft& draft) {
+      ++tries;
+      const std::vector<Found> has = draft.Get({from, to});
+      draft.Put(from.space, from.keys.first, std::to_string(SumOfAccounts(has[0]) - 1));
+      draft.Put(to.space, to.keys.first, std::to_string(SumOfAccounts(has[1]) + 1));
+    };
+    const auto done = Transact(client, move_one, {.stop = stop, .classic = options_.commit == "classic"});
+    if (stop.stop_requested()) return;
+    Count(done.ok() ? Status() : Status(static_cast<StatusCode>(done.error().code), done.error().text), began_ns,
+          tries);
+  }
+
+  void Count(const Status& end, std::uint64_t began_ns, std::uint64_t tries) {
+    const std::lock_guard lock(mutex_);
+    if (!end.ok()) ++report_.errors[ErrorKind(end)];
+    if (!end.ok() || !measuring_) return;
+    times_.Record(net::Reactor::NowNs() - began_ns);
+    report_.tries += tries;
+  }
+
+  Status Measure(const std::function<void(Seconds)>& let_pass) {
+    let_pass(Seconds(options_.warmup_seconds));
+    UsageWindow window;
+    RETURN_IF_ERROR(window.Begin(options_.pids));
+    const std::uint64_t began_ns = net::Reactor::NowNs();
+    measuring_ = true;
+    let_pass(Seconds(options_.seconds));
+    measuring_ = false;
+    report_.seconds = static_cast<double>(net::Reactor::NowNs() - began_ns) / 1e9;
+    const Result<WindowUsage> usage = window.End();
+    if (usage.ok()) static_cast<WindowUsage&>(report_) = *usage;
+    return usage.status();
+  }
+
+  const DtxLoadOptions& options_;
+  std::vector<std::string> spaces_;
+  std::deque<quorate::Client> members_;  // each begins at another
+  std::uint64_t number_ = dtx::Random();
+  const std::string prefix_ = "bench/" + std::to_string(number_ % 1'000'000) + "/";  // of this run alone
+  v1::RunRequest request_;
+  std::atomic<bool> measuring_ = false;
+  std::mutex mutex_;  // of what Count changes
+  LatencyHistogram times_;
+  DtxLoadReport report_;
+};
+
+}  // namespace
+
+Result<DtxLoadReport> RunDtxLoad(const ConnectionArguments& connection, const DtxLoadOptions& options) {
+  return DtxLoad(connection, options).Run();
+}
+
+}  // namespace quorate::cli
