@@ -56,10 +56,14 @@ def the_page_s_program_runs_with_the_installed_library():
     done("cmake", "--install", BUILD, "--component", "development", "--prefix", prefix)
     program = build(project("installed", page("cmake")[0], page("cpp")[0]), f"-DCMAKE_PREFIX_PATH={prefix}")
     locks = build(project("locks", page("cmake")[0], page("cpp")[1]), f"-DCMAKE_PREFIX_PATH={prefix}")
+    across = build(project("across", page("cmake")[0], page("cpp")[2]), f"-DCMAKE_PREFIX_PATH={prefix}")
     with Cluster(3) as cluster:
         assert done(program, cluster.endpoints) == page("text")[0]
         cluster.wait_for_locks()
         assert done(locks, cluster.endpoints) == page("text")[1]
+        for space in ("eu", "us"):
+            done(QUORATE, "space", "create", space, "--endpoints", cluster.endpoints, "--timeout", "60")
+        assert done(across, cluster.endpoints) == page("text")[2]
 
 
 def a_program_that_fetches_the_library_survives_the_death_of_its_member():

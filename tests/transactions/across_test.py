@@ -1,0 +1,303 @@
+#!/usr/bin/env python3
+"""Transactions across spaces as their users see them: the JSON gateway, `quorate dtx`, the client library.
+
+Usage: across_test.py [case...]
+"""
+import atexit
+import concurrent.futures
+import functools
+import json
+import pathlib
+import socket
+import subprocess
+import threading
+import types
+import urllib.request
+
+from bank import PATIENCE_SECONDS, QUORATE, SPACES, Bank, b64, below, equals, found, free_ports, get, new_id, part, put, run, step, wait_for
+from cluster import Proxy
+
+CHEAP_HASHES = ["--bcrypt-cost", "4"]
+
+
+@functools.cache
+def shared():
+    """For the cases that leave it whole; each has keys of its own."""
+    bank = Bank(3, flags=CHEAP_HASHES)
+    atexit.register(bank.__exit__, None)
+    bank.__enter__().open_spaces()
+    return bank
+
+
+def refused(answer, words):
+    assert words in answer.get("message", "") and not answer.get("may_have_happened"), answer
+
+
+def add_users(bank, space, password="secret"):
+    """root, and ann who may use ann/. Gives their tokens."""
+    for path, body in (("user/add", {"name": "root", "password": password}), ("user/add", {"name": "ann", "password": password}),
+                       ("role/add", {"name": "root"}), ("role/add", {"name": "anns"}),
+                       ("role/grant", {"name": "anns", "perm": {"permType": "READWRITE", **below("ann")}}),
+                       ("user/grant", {"user": "root", "role": "root"}), ("user/grant", {"user": "ann", "role": "anns"}), ("enable", {})):
+        bank.ask("auth/" + path, body, space=space)
+    return [bank.ask("auth/authenticate", {"name": name, "password": password}, space=space)["token"] for name in ("root", "ann")]
+
+
+def all_spaces_take_the_same_branch():
+    bank = shared()
+    spaces = [*SPACES, "default"]
+    for classic in (False, True):
+        assert bank.run(*(part(name, put("color", "red")) for name in spaces), classic=classic)["succeeded"]
+        for wanted, color in (("green", "grey"), ("grey", "blue")):
+            before = bank.read("color", spaces)
+            answer = bank.run(*(part(name, get("color"), put("color", "blue"), failure=[get("color"), put("color", "grey")],
+                                     compare=[equals("color", wanted)] if name == "us" else []) for name in spaces),
+                              classic=classic, revisions=True)
+            assert answer.get("succeeded", False) == (color == "blue") and [keys["color"] for keys in found(answer)] == before, answer
+            for name, told in zip(spaces, answer["parts"]):
+                (kv,) = bank.ask("kv/range", {"key": b64("color")}, space=name, at=bank.members[2])["kvs"]
+                assert (told["space"], kv["value"], kv["mod_revision"]) == (name, b64(color), told["revision"]), (told, kv)
+
+
+def an_id_happens_once_at_whichever_members():
+    bank = shared()
+    for spaces in (["eu"], list(SPACES)):
+        name = new_id()
+        parts = [part(space, get(name), put(name, 1)) for space in spaces]
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            answers = list(pool.map(lambda member: bank.run(*parts, id=name, at=member), bank.members))
+        assert all(answer["succeeded"] and not any(found(answer)) for answer in answers), answers
+        assert sum(answer.get("repeated", False) for answer in answers) >= 2, answers
+        refused(bank.run(*(part(space, put(name, 2)) for space in spaces), id=name), "other contents")
+        refused(bank.run(part("eu", put(name, 2)), part("default", put(name, 2)), id=name), "other contents")
+        for space in spaces:
+            assert bank.ask("kv/range", {"key": b64(name)}, space=space)["kvs"][0]["version"] == "1"
+
+
+def an_answer_that_is_lost_is_asked_for_at_another_member():
+    class Mute(Proxy):
+        """Breaks the connection in place of the answer that has the key."""
+        lost = threading.Event()
+
+        def carry(self, source, sink):
+            try:
+                while data := source.recv(65536):
+                    if b"the answer" in data:
+                        self.lost.set()
+                        break
+                    sink.sendall(data)
+            except OSError:
+                pass
+            self.end([source, sink])
+    bank = shared()
+    bank.put("eu", "mute", "the answer")
+    mute = Mute(bank.members[0].etcd)
+    endpoints = f"{mute.address},{bank.members[1].etcd}"
+    steps = step("get", space="eu", key="mute") + step("compare", space="us", key="mute", exists=False) + step("put", space="us", key="mute")
+    said = bank.expect_steps(0, "eu: mute = the answer", steps, endpoints=endpoints)
+    assert "decided before" in said or not mute.lost.is_set(), said
+    library("lost", endpoints)
+    mute.close()
+
+
+def who_only_reads_writes_no_log():
+    bank = shared()
+
+    def applied():
+        return sum(max(int(copy.get("applied", 0)) for copy in bank.describe(name)["copies"]) for name in SPACES)
+
+    def quiet():  # what others have left to tidy up is logged too, for a while
+        before = applied()
+        assert all(bank.read("ready") == ["1"] * 3 for _ in range(5))
+        return applied() == before
+    wait_for("reads that log nothing", quiet)
+
+
+def a_watch_sees_its_whole_part_at_once():
+    bank = shared()
+    start = int(bank.put("us", "unwatched", "")["header"]["revision"])
+    request = urllib.request.Request(f"http://{bank.members[1].etcd}/v3/watch", headers={"quorate-space": "us"},
+                                     data=json.dumps({"create_request": {**below("w"), "start_revision": start}}).encode())
+    with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as stream:
+        assert json.loads(stream.readline())["result"]["created"]
+        bank.ask("dtx/abort", {"id": bank.hold(part("us", put("w/never", 1)))})
+        bank.run(part("eu", put("w/other", 1)), part("us", *(put(f"w/{i}", i) for i in range(9))))
+        events = [event["kv"] for event in json.loads(stream.readline())["result"]["events"]]
+    assert [kv["key"] for kv in events] == [b64(f"w/{i}") for i in range(9)] and len({kv["mod_revision"] for kv in events}) == 1, events
+
+
+def plain_requests_wait_for_held_keys_and_are_told_for_whom():
+    bank = shared()
+    bank.run(part("eu", put("seen", 1)), part("us", put("held", "old")))
+    name = bank.hold(part("eu", compare=[equals("seen", "1")]), part("us", put("held", "new"), put("a\x1b[2J", 1)))
+    listed = wait_for("the list", lambda: [text for text in [bank.quorate("dtx", "ls").stdout] if text.count(f"{name} held   since 20") == 2])[0]
+    assert "reads seen" in listed and "writes held" in listed and "\x1b" not in listed, listed
+    wait_for("the metric", lambda: sum(member.metric("quorate_transactions_held") for member in bank.members) == 2)
+    assert bank.get("eu", "seen") == "1" and bank.put("us", "beside", "1")
+    wait_for("a local read", lambda: bank.call("kv/range", {"key": b64("held"), "serializable": True}, "us")["kvs"][0]["value"] == b64("old"))
+
+    def told(path, space, key):
+        return wait_for("the holder's id", lambda: [said for said in [bank.once(path, {"key": b64(key), "value": b64("1")}, space=space)]
+                                                    if name in said["message"]])[0]
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        read = pool.submit(bank.get, "us", "held")
+        for answer in [pool.submit(told, *asked) for asked in (("kv/put", "eu", "seen"), ("kv/range", "us", "held"))]:
+            refused(answer.result(), name)
+        write = pool.submit(bank.put, "eu", "seen", "2")
+        assert not read.done() and bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT"  # and its program never comes back
+        assert read.result() == "new" and write.result()
+    bank.wait_until_nothing_is_held()
+
+
+def clients_that_never_come_back_leave_nothing():
+    bank = shared()
+    for turn in range(20):
+        body = json.dumps({"parts": [part(name, put("gone", turn)) for name in SPACES], "classic": turn % 2 == 1})
+        with socket.create_connection(bank.members[turn % 3].etcd.split(":")) as connection:
+            connection.sendall(f"POST /v3/dtx/run HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+
+    def prepared():
+        name = bank.call("dtx/begin", {"limit_ms": 1000})["id"]
+        return bank.call("dtx/prepare", {"id": name, "parts": [part(space, put("undecided", 1)) for space in SPACES]}) and name
+    name = wait_for("a vote within the limit", prepared)
+    assert bank.read("undecided") == [None] * 3 and len(set(bank.read("gone"))) == 1
+    assert bank.ask("dtx/decide", {"id": name})["outcome"] == "ABORT"
+    assert not bank.ask("dtx/prepare", {"id": name, "parts": [part("eu", put("undecided", 1))]}).get("succeeded")
+    bank.wait_until_nothing_is_held()
+
+
+def guards_hold_for_transactions():
+    bank = shared()
+    bank.ask("locks/guard", {"name": "till", "prefix": b64("till/")}, space="us")
+    lease = bank.ask("lease/grant", {"TTL": 3600}, space="us")["ID"]
+    token = bank.ask("locks/acquire", {"name": "till", "session": lease, "call": 1}, space="us")["ticket"]["token"]
+
+    def pay(amount, fence="", **how):
+        return bank.run(part("eu", put("till/sum", amount)), part("us", put("till/sum", amount), fence=fence), **how)
+    refused(pay(1), "fenced")
+    refused(pay(1, "lamp"), "NAME=TOKEN")
+    refused(pay(1, headers={"quorate-fence": token}), "`fence` of that part")
+    assert pay(2, f"till={token}")["succeeded"]
+    steps = "".join(step("put", space=name, key="till/sum", value=3) for name in ("eu", "us"))
+    bank.expect_steps(0, "committed", steps + step("space", name="us", fence=int(token)))
+    bank.ask("lease/revoke", {"ID": lease}, space="us")
+    refused(pay(4, token), "fenced")
+    assert bank.read("till/sum") == ["3", "3", None]
+
+
+def bad_requests_change_nothing():
+    bank = shared()
+    good, other = part("eu", put("bad", 1)), part("us", put("bad", 1))
+    for bad, words in ((part("mars", put("bad", 1)), 'no space "mars"'), (good, "two parts"), (part("us", put("", 1)), "key is not provided"),
+                       (part("us", put("bad", 1), put("bad", 2)), "duplicate key"), (part("us", put("bad", "x" * 1_600_000)), "too large"),
+                       (part("us", *[get("k")] * 129), "too many operations"), (part("us", *[{}] * 100_000), "too many operations"),
+                       (part("us", unchanged=[below("k")]), "since"), (part("us", {}), "etcdserver"),
+                       (part("us", {"request_put": {"key": b64("bad"), "lease": 77}}), "lease not found")):
+        refused(bank.run(good, bad), words)
+    for parts in ([], [good] * 33):
+        refused(bank.run(*parts), "1 to 32")
+    for name, words in ((new_id(3_700), "expired"), (new_id(-7_200), "future"), ("order-17", "milliseconds")):
+        refused(bank.run(good, other, id=name), words)
+    assert "code" in bank.ask("dtx/prepare", {"id": new_id(), "parts": [good]})
+    refused(bank.ask("dtx/prepare", {"id": new_id(), "parts": [part("default", put("bad", 1))]}), "go with Decide")
+    assert bank.read("bad") == [None] * 3
+
+
+def a_space_that_is_deleted_meanwhile_ends_what_it_has_begun():
+    bank = shared()
+    bank.create("brief")
+    bank.wait_for_transactions("eu", "brief")
+    former = bank.run(part("brief", get("k")))["parts"][0]["space_id"]
+    name = bank.hold(part("eu", put("brief", 1)), part("brief", put("k", 1)))
+    bank.ask("spaces/delete", {"name": "brief", "confirm": "brief"})
+    wait_for("it to be closed", lambda: "code" in bank.run(part("brief", put("other", 1))))
+    refused(bank.run(part("us", put("brief", 2)), part("brief", put("other", 2))), "space")
+    assert bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT"
+    assert bank.read("brief") == ["1", None, None]
+    wait_for("its name to be free", lambda: all(space["settings"]["name"] != "brief" for space in bank.spaces()))
+    bank.create("brief")
+    refused(bank.run(part("us", put("brief", 2)), part("brief", put("k", 2), space_id=former)), "deleted")
+
+
+def a_file_of_steps_takes_several_spaces():
+    bank = shared()
+    steps = (step("compare", space="eu", key="file", exists=False) + step("get", space="us", prefix="file")
+             + "".join(step("put", space=name, key="file", value=name) for name in SPACES) + step("put", key="file", value="own"))
+    bank.expect_steps(0, "eu: 1 compares, 1 operations", steps, "--dry-run")
+    name = new_id()
+    bank.expect_steps(0, "committed", steps, "--id", name, "--commit", "classic")
+    bank.expect_steps(0, "decided before", "\ufeff" + steps.replace("\n", "\r\n"), "--id", name)
+    bank.expect_steps(2, "other contents", steps + step("delete", key="more"), "--id", name)
+    bank.expect_steps(1, "us: file = us\naborted: nothing has changed", steps)
+    bank.expect_steps(0, '{"space":"asia","key":"file","value":"asia"', step("get", key="file"), "--space", "asia", "--json")
+    erase = step("delete", space="eu", key="file")
+    bank.expect_steps(1, 'no space "mars"', erase + step("put", space="mars", key="k"))
+    for text, words in ((step("put", space="", key="k"), ":5: that is no name"), (step("get", space="eu"), ":4: a get wants"),
+                        (step("space", name="ue"), ":4: [[space]] wants"), (step("space", name="eu", user="ann"), "go together"),
+                        (step("statement", database="orders", sql="SELECT 1"), ":4: a statement wants --databases")):
+        bank.expect_steps(2, words, erase + text)
+    assert bank.read("file", [*SPACES, "default"]) == [*SPACES, "own"]
+
+
+def library(what, endpoints, meanwhile=None):
+    program = subprocess.Popen([pathlib.Path(QUORATE).parent / "tests/across_cases", what, endpoints], stdin=subprocess.PIPE,
+                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    if meanwhile and program.stdout.readline():
+        meanwhile()
+    said = program.communicate(timeout=5 * PATIENCE_SECONDS)[1]
+    assert program.returncode == 0, said
+
+
+def the_library_does_what_its_header_promises():
+    library("drafts", shared().endpoints)
+
+
+def each_space_has_its_own_users(*flags):
+    with Bank(1, flags=[*CHEAP_HASHES, *flags]) as bank:
+        bank.open_spaces()
+        (port,) = free_ports(1)
+        bank.ask("spaces/update", {"name": "eu", "listen": f":{port}"})
+        held = bank.hold(part("eu", put("held", 1)), part("us", put("held", 1)))
+        (eu_root, eu_ann), (_, us_ann), (root, ann) = (add_users(bank, space) for space in ("eu", "us", "default"))
+
+        def both(in_eu, in_us, operation=put("ann/k", "never"), **how):
+            return bank.run(part("eu", operation, token=in_eu), part("us", operation, token=in_us), **how)
+        name = new_id()
+        assert both(eu_ann, us_ann, put("ann/k", 1), id=name)["succeeded"]
+        refused(both("", "", put("ann/k", 1), id=name), "user name is empty")
+        for operation in (put("k", 1), get("k")):
+            refused(both(eu_root, "", operation, headers={"Authorization": root}), "user name is empty")
+            refused(both(eu_root, us_ann, operation), "permission denied")
+            for stranger in (eu_root, root):
+                refused(both(eu_root, stranger, operation), "invalid auth token")
+        refused(bank.run(part("us", token=us_ann, unchanged=[{**below("k"), "since": 1}])), "permission denied")
+        assert bank.run(part("default", put("ann/k", 1)), part("asia", put("k", 1)), headers={"Authorization": ann})["succeeded"]
+        for path in ("dtx/held", "dtx/prepare"):
+            refused(bank.ask(path, {"id": held, "parts": [part("asia", put("k", 2))]}, headers={"Authorization": ann}), "permission denied")
+
+        door = {"at": types.SimpleNamespace(etcd=f"127.0.0.1:{port}"), "headers": {"Authorization": eu_root}}
+        assert found(bank.run(part("", get("ann/k"), put("k", 1)), **door)) == [{"ann/k": "1"}]
+        for other in ("us", "asia", "default", "mars"):
+            refused(bank.run(part("eu", get("k")), part(other, get("ann/k"), token=us_ann), **door), "reaches no other")
+        shown = bank.ask("dtx/held", {}, **door)["parts"]
+        assert {(one["space"], *one["spaces"]) for one in shown} == {("eu", "eu")}, shown
+
+        (bank.directory / "password").write_text("secret\n")
+        bank.expect_steps(0, "us: ann/k = 1", "".join(
+            step("get", space=space, key="ann/k") + step("space", name=space, user="ann", password_file=str(bank.directory / "password"))
+            for space in ("eu", "us")))
+        library("users", bank.endpoints, lambda: bank.call("auth/user/changepw", {"name": "ann", "password": "secret"}, **door))
+
+
+def a_signed_token_is_of_one_space_too():
+    key = shared().directory / "signing.key"
+    key.write_text("0123456789abcdef" * 4)
+    each_space_has_its_own_users("--auth-token", f"jwt,sign-method=HS256,priv-key={key},ttl=1h", "--reactors", "2")
+
+
+if __name__ == "__main__":
+    run([who_only_reads_writes_no_log, all_spaces_take_the_same_branch, an_id_happens_once_at_whichever_members,
+         an_answer_that_is_lost_is_asked_for_at_another_member, a_watch_sees_its_whole_part_at_once,
+         plain_requests_wait_for_held_keys_and_are_told_for_whom, clients_that_never_come_back_leave_nothing, guards_hold_for_transactions,
+         bad_requests_change_nothing, a_space_that_is_deleted_meanwhile_ends_what_it_has_begun, a_file_of_steps_takes_several_spaces,
+         the_library_does_what_its_header_promises, each_space_has_its_own_users, a_signed_token_is_of_one_space_too])

@@ -1,0 +1,101 @@
+"""Three spaces of three protocols on a fleet, and the words to ask for transactions across them."""
+import base64
+import json
+import pathlib
+import secrets
+import subprocess
+import sys
+import tempfile
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "spaces"))
+from fleet import PATIENCE_SECONDS, QUORATE, CommandFailed, Fleet, b64, free_ports, run, wait_for  # noqa: E402, F401
+
+SPACES = {"eu": "raft", "us": "paxos", "asia": "zab"}
+UNAVAILABLE = 14
+
+
+def new_id(age_seconds=0):
+    return f"{int((time.time() - age_seconds) * 1000)}-{secrets.token_hex(8)}"
+
+
+def put(key, value):
+    return {"request_put": {"key": b64(key), "value": b64(str(value))}}
+
+
+def get(key):
+    return {"request_range": {"key": b64(key)}}
+
+
+def below(prefix):
+    return {"key": b64(prefix + "/"), "range_end": b64(prefix + "0")}
+
+
+def equals(key, value):
+    return {"key": b64(key), "target": "VALUE", "value": b64(value)}
+
+
+def part(space, *success, **more):
+    return {"space": space, "success": success, **more}
+
+
+def found(answer):
+    """For each part, the keys that it has read."""
+    return [{base64.b64decode(kv["key"]).decode(): base64.b64decode(kv["value"]).decode()
+             for response in one.get("responses", []) for kv in response.get("response_range", {}).get("kvs", [])} for one in answer["parts"]]
+
+
+def step(kind, **fields):
+    """Of a file for `dtx run`."""
+    return f"[[{kind}]]\n" + "".join(f"{name.replace('_', '-')} = {json.dumps(value)}\n" for name, value in fields.items())
+
+
+class Bank(Fleet):
+    def open_spaces(self):
+        for name, protocol in SPACES.items():
+            self.create(name, "--protocol", protocol)
+        self.wait_for_transactions(*SPACES)
+
+    def wait_for_transactions(self, *spaces):
+        """A new space serves before it has raised its feature level."""
+        for member in self.members:
+            wait_for("transactions", lambda: self.call("dtx/run", {"parts": [part(name, put("ready", 1)) for name in spaces]}, at=member))
+
+    def once(self, path, body, **how):
+        """The answer, or the error."""
+        try:
+            return self.call(path, body, **how)
+        except CommandFailed as failed:
+            return json.loads(str(failed).partition(": ")[2])
+
+    def ask(self, path, body, **how):
+        """The same through changes of leaders, which a busy machine brings."""
+        return wait_for(path, lambda: [told for told in [self.once(path, body, **how)] if told.get("code") != UNAVAILABLE])[0]
+
+    def run(self, *parts, at=None, space=None, headers=None, **request):
+        return self.ask("dtx/run", {"id": new_id(), "parts": parts, **request}, at=at, space=space, headers=headers)
+
+    def read(self, key, spaces=SPACES):
+        return [keys.get(key) for keys in found(self.run(*(part(name, get(key)) for name in spaces)))]
+
+    def hold(self, *parts, limit_ms=3_600_000):
+        """As a program with databases does between its two phases. Gives the id."""
+        name = self.ask("dtx/begin", {"id": new_id(), "limit_ms": limit_ms})["id"]
+        vote = self.ask("dtx/prepare", {"id": name, "parts": parts})
+        assert vote.get("succeeded"), vote
+        return name
+
+    def wait_until_nothing_is_held(self):
+        wait_for("nothing to be held", lambda: self.call("dtx/held") == {})
+
+    def start_steps(self, text, *flags, endpoints=None):
+        with tempfile.NamedTemporaryFile("w", suffix=".toml", dir=self.directory, delete=False) as file:
+            file.write(text)
+        return subprocess.Popen([QUORATE, "dtx", "run", file.name, "--endpoints", endpoints or self.endpoints, *flags],
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+    def expect_steps(self, status, words, *arguments, **how):
+        program = self.start_steps(*arguments, **how)
+        said = program.communicate(timeout=PATIENCE_SECONDS)[0]
+        assert program.returncode == status and words in said, (program.returncode, said)
+        return said
