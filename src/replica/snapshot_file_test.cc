@@ -380,6 +380,15 @@ TEST_F(SnapshotDirectoryTest, WhatACrashLeftHalfReceivedGoesAndWhatIsNotKeptToo)
   EXPECT_TRUE(disk_.Exists("snapshots/notes.txt"));
 }
 
+TEST_F(SnapshotDirectoryTest, GroupsHaveFilesOfTheirOwn) {
+  for (const GroupId group : {GroupId(1), GroupId(2), GroupId(0xab)}) disk_.Install(SnapshotPath(5, group), "a");
+  disk_.Install(SnapshotPartPath(6, GroupId(2)), "b");
+  EXPECT_THAT(ListSnapshots(disk_, GroupId(2)), testing::ElementsAre(5));
+  RemoveSnapshots(disk_, GroupId(2));
+  EXPECT_THAT(*disk_.List(kSnapshotDirectory),
+              testing::ElementsAre("0000000000000005.snap", "00000000000000ab-0000000000000005.snap"));
+}
+
 class NobodyElse final : public SnapshotHost {
  public:
   std::optional<consensus::SnapshotMeta> MetaNow() const override { return std::nullopt; }
