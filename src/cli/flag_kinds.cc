@@ -39,7 +39,7 @@ constexpr Kind kKinds[] = {
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "
-     "TICKET "
+     "--of --as TICKET "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // As CLI11 reads numbers. What it writes into is an integer if `whole`.

@@ -12,6 +12,7 @@
 #include "cli/output.h"
 #include "cli/start_command.h"
 #include "cli/typed.h"
+#include "server/restore/restore_spaces.h"
 
 namespace quorate::cli {
 namespace {
@@ -30,6 +31,7 @@ void PrintRecoveryAsJson(const server::RecoverReport& report) {
   line.Add("answering", report.answering)
       .Add("majority", report.majority)
       .Add("recovered", report.restored.has_value());
+  line.Add("spaces", report.spaces).Add("spaces_left_out", report.spaces_left_out);
   if (report.restored) {
     line.AddHex("cluster_id", report.restored->cluster.value).Add("revision", std::int64_t{report.restored->revision});
     line.AddBytes("kept_in", report.kept_in);
@@ -55,6 +57,12 @@ void PrintWhatMayBeMissing(const server::RecoverReport& report) {
               " later entries are left out: its log has a hole before them.");
   }
   for (const std::string& other : report.answering) PrintLine(PastedWord(other) + " answers, and may have more.");
+  if (!report.spaces.empty())
+    PrintLine("It has copies of these spaces, which go on: " + server::SomeNames(report.spaces));
+  if (report.spaces_left_out.empty()) return;
+  PrintLine("It has NO copy of these, which are left out: " + server::SomeNames(report.spaces_left_out));
+  PrintLine(AsTyped("  quorate space restore") +
+            " brings each back from a backup, or --from-data-dir of a node that had it.");
 }
 
 void PrintHowToGoOn(const server::RecoverReport& report, const std::string& data_dir) {

@@ -17,14 +17,16 @@
 #include "cli/backup_folder.h"
 #include "cli/commands.h"
 #include "cli/connection.h"
+#include "cli/incoming_file.h"
 #include "cli/interrupt.h"
 #include "cli/json.h"
 #include "cli/snapshot_parts.h"
+#include "cli/space/transfer.h"
 #include "cli/table.h"
-#include "env/posix/asio_executor.h"
-#include "env/posix/posix_disk.h"
+#include "coord/space/rows.h"
 #include "replica/snapshot_file.h"
 #include "server/etcd_file/state.h"
+#include "server/restore/restore_spaces.h"
 #include "store/engine.h"
 #include "store/record.h"
 
@@ -38,64 +40,12 @@ struct SaveArguments {
   ConnectionArguments connection;
   std::string file;
   BackupPlan plan;
+  bool all_spaces = false;
+  std::string ignore;
 };
 struct StatusArguments {
   std::string file;
   bool json = false;
-};
-
-// Where the file is to be: its directory as a disk, and its name below it.
-struct Place {
-  explicit Place(const std::string& file) {
-    const std::size_t slash = file.rfind('/');
-    directory = slash == std::string::npos ? "." : slash == 0 ? "/" : file.substr(0, slash);
-    name = slash == std::string::npos ? file : file.substr(slash + 1);
-  }
-  std::string directory;
-  std::string name;
-};
-
-// Writes what arrives to NAME.part; Keep gives it its name, and without that it goes.
-class IncomingFile {
- public:
-  explicit IncomingFile(const std::string& path) : place_(path), part_(place_.name + ".part") {}
-  ~IncomingFile() {
-    if (file_ == nullptr) return;
-    file_ = nullptr;
-    if (!kept_ && !disk_->Remove(part_).ok()) std::fprintf(stderr, "%s is left behind\n", part_.c_str());
-  }
-  IncomingFile(const IncomingFile&) = delete;
-  IncomingFile& operator=(const IncomingFile&) = delete;
-
-  Status Open() {
-    Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(place_.directory, executor_);
-    if (!disk.ok()) return disk.status();
-    disk_ = *std::move(disk);
-    if (disk_->Exists(part_)) RETURN_IF_ERROR(disk_->Remove(part_));
-    Result<std::unique_ptr<env::File>> file = disk_->Create(part_);
-    if (!file.ok()) return file.status();
-    file_ = *std::move(file);
-    return Status::Ok();
-  }
-  Status Add(std::string_view bytes) {
-    offset_ += bytes.size();
-    return file_->Write(offset_ - bytes.size(), bytes);
-  }
-  Status Keep() {
-    RETURN_IF_ERROR(file_->Sync());
-    RETURN_IF_ERROR(disk_->Rename(part_, place_.name));
-    kept_ = true;
-    return disk_->SyncDirectory("");
-  }
-
- private:
-  const Place place_;
-  const std::string part_;
-  env::AsioExecutor executor_;
-  std::unique_ptr<env::PosixDisk> disk_;
-  std::unique_ptr<env::File> file_;
-  std::uint64_t offset_ = 0;
-  bool kept_ = false;
 };
 
 // One line on standard error, about twice a second.
@@ -116,15 +66,40 @@ class Progress {
   std::chrono::steady_clock::time_point next_ = begun_;
 };
 
+// Those that the table of a saved `default` names.
+void NoteSpaces(const std::vector<replica::SnapshotRow>& rows, std::vector<std::string>* names) {
+  for (const replica::SnapshotRow& row : rows) {
+    if (row.table != static_cast<std::uint8_t>(store::Table::kSpace)) continue;
+    const std::optional<coord::Space> one = coord::SpaceIn(row.value.view());
+    if (one && one->phase == coord::Space::Phase::kServing) names->push_back(one->name);
+  }
+}
+
+int SaveAllTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
+  v1::PinRequest request;
+  for (const std::string_view name : SplitList(arguments.ignore)) request.add_ignore(std::string(name));
+  const Result<v1::BackupParts> parts = space::SaveSpaces(client, request, path);
+  if (!parts.ok()) return Fail("snapshot save", parts.status());
+  if (arguments.connection.json) {
+    std::puts(JsonObject().AddBytes("file", path).Add("spaces", parts->parts_size() - 1).Line().c_str());
+  } else {
+    std::printf("%s: default, and other spaces: %d\n", path.c_str(), parts->parts_size() - 1);
+  }
+  return kExitGood;
+}
+
 int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
+  if (arguments.all_spaces) return SaveAllTo(path, client, arguments);
   IncomingFile file(path);
   const Status opened = file.Open();
   if (!opened.ok()) return FailToRun("snapshot save", opened.message());
   Progress progress;
-  replica::SnapshotReader saved({}, false);  // checks it on the way
+  replica::SnapshotReader saved;  // checks it on the way
+  std::vector<std::string> others;
   Status status = client.Snapshot([&](const etcdserverpb::SnapshotResponse& piece) {
     if (Interrupted() != 0) return Status(StatusCode::kCancelled, "interrupted");
     RETURN_IF_ERROR(saved.Add(piece.blob()));
+    NoteSpaces(saved.TakeRows(), &others);
     const Status added = file.Add(piece.blob());
     if (added.ok() && arguments.plan.folder.empty()) progress.Show(saved.offset(), piece.remaining_bytes());
     return added;
@@ -132,6 +107,11 @@ int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArgume
   if (status.ok()) status = saved.Finish();
   if (status.ok()) status = file.Keep();
   if (!status.ok()) return Fail("snapshot save", status);
+  if (!others.empty()) {
+    std::ranges::sort(others);
+    std::fprintf(stderr, "warning: this is the space default alone. --all-spaces saves these too: %s\n",
+                 server::SomeNames(others).c_str());
+  }
   const std::string hash = replica::SnapshotDigestText(saved.digest());
   if (arguments.connection.json) {
     JsonObject line;
@@ -234,7 +214,38 @@ Result<SeenFile> ReadOurFile(const std::string& path, KeyCount* count) {
   return SeenFile{*reader.header(), reader.offset(), reader.digest()};
 }
 
+int ShowParts(const StatusArguments& arguments, const std::vector<server::SpacePart>& parts) {
+  Table table({"SPACE", "REVISION", "KEYS", "BYTES", "LOG ENTRIES", "TIME"});
+  std::vector<JsonObject> spaces;
+  for (server::SpacePart part : parts) {
+    std::uint64_t entries = 0;
+    KeyCount count;
+    Status read = server::WalkPartLog(arguments.file, part, [&entries](const consensus::Entry&) {
+      ++entries;
+      return Status();
+    });
+    const std::uint64_t bytes = part.snapshot_bytes + std::exchange(part.log_bytes, 0);
+    const Result<server::OldState> state = read.ok() ? server::FromPart(arguments.file, part, {}) : read;
+    if (!state.ok()) return Fail("snapshot status", state.status());
+    read = state->walk([&count](const std::vector<replica::SnapshotRow>& rows) {
+      count.Add(rows);
+      return Status();
+    });
+    if (!read.ok()) return Fail("snapshot status", read);
+    const std::string made = FormatTime(state->header.created_wall_ns);
+    table.Add({part.name(), std::to_string(state->header.revision), std::to_string(count.keys()), std::to_string(bytes),
+               std::to_string(entries), made});
+    JsonObject& one = spaces.emplace_back().Add("name", part.name()).Add("revision", state->header.revision);
+    one.Add("keys", count.keys()).Add("bytes", bytes).Add("log_entries", entries).Add("time", made);
+  }
+  std::fputs((arguments.json ? JsonObject().Add("spaces", spaces).Line() + "\n" : table.Text()).c_str(), stdout);
+  return kExitGood;
+}
+
 int ShowStatus(const StatusArguments& arguments) {
+  const Result<std::vector<server::SpacePart>> parts = server::PartsOf(arguments.file);
+  if (!parts.ok()) return Fail("snapshot status", parts.status());
+  if (!parts->empty()) return ShowParts(arguments, *parts);
   KeyCount count;
   const bool etcds = server::etcd_file::EtcdFileReader::Recognizes(arguments.file);
   const Result<SeenFile> seen = etcds ? ReadEtcdFile(arguments.file, &count) : ReadOurFile(arguments.file, &count);
@@ -298,6 +309,8 @@ void AddSnapshot(CLI::App& app, Action* action) {
   save->add_option("--keep", saving->plan.keep, "remove all but the newest so many (default: remove none)")
       ->check(CLI::Range(1, 1'000'000))
       ->needs(to);
+  CLI::Option* all = save->add_flag("--all-spaces", saving->all_spaces, "every space, as of one time, in one file");
+  save->add_option("--ignore", saving->ignore, "spaces to leave out, between commas")->needs(all);
   AddEndpointOptions(*save, &saving->connection);
   save->add_option("--timeout", saving->connection.timeout_seconds, "seconds that nothing may arrive for")
       ->check(CLI::Range(0.001, 86400.0))
@@ -309,7 +322,11 @@ void AddSnapshot(CLI::App& app, Action* action) {
       "Examples:\n"
       "  quorate snapshot save --to /var/backups/quorate --every 1h --keep 24\n"
       "  quorate snapshot save backup.snap --endpoints 10.0.0.1:2379,10.0.0.2:2379");
-  save->callback([saving, action] { *action = [saving] { return Save(*saving); }; });
+  save->callback([save, saving, action] {
+    constexpr double kPinningSeconds = 60;
+    if (saving->all_spaces && save->count("--timeout") == 0) saving->connection.timeout_seconds = kPinningSeconds;
+    *action = [saving] { return Save(*saving); };
+  });
 
   auto showing = std::make_shared<StatusArguments>();
   CLI::App* status = snapshot->add_subcommand("status", "Check a saved snapshot and say what is in it.");

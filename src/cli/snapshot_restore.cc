@@ -18,6 +18,7 @@
 #include "cli/start_command.h"
 #include "server/config/config.h"
 #include "server/restore/restore.h"
+#include "server/restore/restore_spaces.h"
 
 namespace quorate::cli {
 namespace {
@@ -74,18 +75,26 @@ std::vector<std::string> StartCommands(const server::ServeConfig& config) {
 
 void PrintReport(const server::RestoreReport& report, const RestoreArguments& arguments,
                  const std::vector<std::string>& commands) {
+  if (!report.spaces_left_out.empty()) {
+    std::fprintf(stderr,
+                 "warning: the old cluster had spaces that are NOT restored: %s\n  quorate space restore brings each "
+                 "back from its own backup.\n",
+                 server::SomeNames(report.spaces_left_out).c_str());
+  }
   if (arguments.json) {
     JsonObject line;
     line.Add("data_dir", arguments.flags.data_dir).AddHex("cluster_id", report.cluster.value);
     line.AddHex("member_id", report.member.value).Add("revision", std::int64_t{report.revision});
     line.Add("old_revision", std::int64_t{report.old_revision}).Add("applied_index", report.last.value);
     line.Add("rows", report.rows).Add("bytes", report.bytes).Add("serve", commands);
+    line.Add("spaces", report.spaces).Add("spaces_left_out", report.spaces_left_out);
     std::puts(line.Line().c_str());
     return;
   }
   std::printf("restored member %s of the new cluster %s in %s: the state of revision %lld, now revision %lld\n",
               arguments.flags.name.c_str(), Hex(report.cluster.value).c_str(), arguments.flags.data_dir.c_str(),
               static_cast<long long>(report.old_revision), static_cast<long long>(report.revision));
+  if (!report.spaces.empty()) std::printf("with the spaces %s\n", server::SomeNames(report.spaces).c_str());
   std::puts(commands.size() == 1 ? "Start it, with your other settings:"
                                  : "Restore the same for each member, with its --name and --data-dir. Then start them, "
                                    "with your other settings:");

@@ -35,11 +35,13 @@ int RunVerify(const VerifyArguments& arguments) {
   if (arguments.json) {
     JsonObject line;
     line.AddBytes("file", file).Add("revision", std::int64_t{found->revision}).Add("time", made);
+    if (found->spaces != 0) line.Add("spaces", found->spaces);
     PrintLine(line.Add("keys", found->keys).Add("value_bytes", found->value_bytes).Add("leases", found->leases).Line());
   } else {
     PrintLine(file + " was restored and read: revision " + std::to_string(found->revision) + ", keys " +
               std::to_string(found->keys) + ", bytes of values " + std::to_string(found->value_bytes) + ", leases " +
-              std::to_string(found->leases) + ", made " + made);
+              std::to_string(found->leases) + ", made " + made +
+              (found->spaces == 0 ? "" : ", spaces " + std::to_string(found->spaces)));
   }
   return kExitGood;
 }

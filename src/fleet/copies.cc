@@ -110,6 +110,16 @@ void Copies::Begin(const CopySpec& spec) {
                        }));
 }
 
+void Copies::Plant(const CopySpec& spec, consensus::SnapshotMeta state) {
+  if (alive_ == nullptr) return;
+  consensus::WriteBatch batch;
+  batch.seq = PersistSeq(1);
+  batch.sync = false;  // it goes with the next record
+  batch.ops = {consensus::InstallSnapshot{std::move(state)}};
+  site_.node.log.Submit(spec.group, std::move(batch), [] {});
+  Begin(spec);
+}
+
 void Copies::Run(const CopySpec& spec) {
   Result<std::unique_ptr<Copy>> opened = Copy::Open(site_, spec, [this](Copy& copy) {
     if (ending_.contains(copy.spec().group)) return;

@@ -43,6 +43,11 @@ class Copies final : private ChannelListener {
   void Observe(CopiesObserver* observer) { observers_.push_back(observer); }
   void StopObserving(CopiesObserver* observer) { std::erase(observers_, observer); }
 
+  // ---- for Nursery. Between Reserve and one of the others, the group's rows are the caller's
+  void Reserve(GroupId group) { busy_.insert(group); }
+  void Unreserve(GroupId group) { DropRows(group); }
+  void Plant(const CopySpec& spec, consensus::SnapshotMeta state);  // it begins with what the store has
+
   Copy* Find(GroupId group) const;
   const std::map<GroupId, std::unique_ptr<Copy>>& all() const { return running_; }
   // Those that did not open. The node serves the others.

@@ -288,6 +288,12 @@ Status CreateRestored(env::Disk& disk, const RestoredLog& wanted) {
   install.hard_state = wanted.hard_state;
   install.ops = {consensus::InstallSnapshot{wanted.meta}};
   AppendBatch(wanted.group, Incarnation(1), install, &batch);
+  install.hard_state.reset();
+  for (const RestoredLog::Begun& other : wanted.begun) {
+    install.ops = {consensus::InstallSnapshot{other.meta}};
+    AppendBatch(other.group, Incarnation(1), install, &batch);
+    AppendBegins({other.group, other.spec}, &batch);
+  }
   // What a log has that was started once and took one batch: the start's own write, the batch, and the mark behind it.
   std::string content = EncodeSegmentHeader({wanted.identity.cluster, wanted.identity.self, 1});
   const std::string records[] = {"", batch.str(), ""};

@@ -57,6 +57,12 @@ struct RestoredLog {
   consensus::SnapshotMeta meta;
   std::optional<Bytes> hard_state;  // none: the core starts from meta's ballot
   std::uint64_t segment_bytes = LogOptions().segment_bytes;
+  struct Begun {
+    GroupId group;
+    Bytes spec;
+    consensus::SnapshotMeta meta;
+  };
+  std::vector<Begun> begun = {};  // further groups, each as by Log::Begin and with its snapshot
 };
 Status CreateRestored(env::Disk& disk, const RestoredLog& wanted);
 

@@ -421,6 +421,7 @@ void LogImpl::Begin(GroupId group, Bytes spec, std::function<void()> done) {
   if (state_.failed) return;
   Writer& buffer = Tail().buffer;
   const auto offset = static_cast<std::uint32_t>(buffer.size());
+  LifeOf(group).last_seq = PersistSeq();  // a batch before this has given it a state to begin with
   Begins begins{group, std::move(spec)};
   AppendBegins(begins, &buffer);
   Enqueue({group, std::move(begins), offset, std::move(done)}, /*sync=*/true);

@@ -190,6 +190,7 @@ Status Recovery::Replay(const SegmentContent& segment, std::uint32_t offset, con
     case RecordType::kBegins: {
       std::optional<Begins> begins = DecodeBegins(body);
       if (!begins) return undecodable;
+      groups_[begins->group].log.last_seq = PersistSeq();
       groups_[begins->group].log.spec = std::move(begins->spec);
       return Status::Ok();
     }

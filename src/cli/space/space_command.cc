@@ -96,6 +96,7 @@ void AddSpace(CLI::App& app, Action* action) {
   remove.add_flag_callback(
       "--force", [deletion] { deletion->set_force(true); }, "also without a majority of its copies");
   AddPlacing(space, action);
+  AddBackups(space, action);
 }
 
 }  // namespace quorate::cli::space

@@ -36,6 +36,10 @@ bool IsPort(const SpacePort& port) {
 
 }  // namespace
 
+std::string SpaceRowKey(GroupId group) {
+  return "s" + OrderedNumber(group.value);
+}
+
 std::string RowOf(const Space& space) {
   return EncodeFieldsRow(space);
 }

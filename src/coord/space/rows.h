@@ -12,6 +12,9 @@
 
 namespace quorate::coord {
 
+inline constexpr std::string_view kPolicyRowKey = "p";
+std::string SpaceRowKey(GroupId group);
+
 std::string RowOf(const Space& space);
 std::string RowOf(const FleetPolicy& policy);
 std::string RowOf(const Charter& charter);

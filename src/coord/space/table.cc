@@ -12,12 +12,7 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::string_view kPolicyRowKey = "p";
 constexpr std::string_view kCharterRowKey = "c";
-
-std::string SpaceRowKey(GroupId group) {
-  return "s" + OrderedNumber(group.value);
-}
 
 Status BadSpaceRow() {
   return Status::InvalidArgument("quorate: that is no row of the table of spaces");

@@ -11,6 +11,7 @@
 #include <system_error>
 #include <utility>
 
+#include "coord/space/table.h"
 #include "env/posix/posix_disk.h"
 #include "replica/snapshot_directory.h"
 #include "server/directory/data_directory.h"
@@ -45,18 +46,25 @@ Status CloneKeyspace(const std::string& from, const std::string& to) {
   return error ? Status::Internal("cannot copy " + from + ": " + error.message()) : Status::Ok();
 }
 
-// All that a stopped member has, in a machine of its own below `scratch`.
-class Remains {
+// All that a stopped member has of one group, over what its keyspace has.
+class GroupRemains {
  public:
-  Remains(env::Disk& disk, std::string directory, std::string scratch)
-      : disk_(disk), directory_(std::move(directory)), scratch_(std::move(scratch)) {}
+  struct Files {
+    env::Disk& disk;
+    std::string directory;
+    std::unique_ptr<wal::ArchiveReader> log = nullptr;
+    std::map<GroupId, wal::ArchiveRange> ranges = {};
+  };
+  GroupRemains(Files& files, GroupId group, std::shared_ptr<ReplayMachine> state)
+      : disk_(files.disk),
+        directory_(files.directory),
+        log_(files.log.get()),
+        group_(group),
+        range_(files.ranges[group]),
+        state_(std::move(state)) {}
 
   Result<OldState> Gather(RecoverReport* report) {
-    Result<std::unique_ptr<wal::ArchiveReader>> log = wal::ArchiveReader::Open(disk_);
-    if (!log.ok()) return log.status();
-    log_ = *std::move(log);
-    range_ = log_->ranges()[kGroup];
-    RETURN_IF_ERROR(OpenState());
+    RETURN_IF_ERROR(LoadInstalled());
     OldState old;
     old.header.meta.ballot = range_.snapshot.ballot;
     RETURN_IF_ERROR(Replay(&old.header));
@@ -74,26 +82,18 @@ class Remains {
     report->unusable_entries = std::max(range_.last, report->last).value - report->last.value;
     old.header.state_hash = machine().StateHash();
     old.header.feature_level = machine().feature_level();
-    old.walk = [this](const Visit& visit) { return state_->Walk(visit); };
+    old.walk = [state = state_](const Visit& visit) { return state->Walk(visit); };
     return old;
   }
   coord::Machine& machine() { return state_->machine(); }
 
  private:
-  // As a start: the keyspace unless it is damaged, and over it a snapshot that the log has installed since.
-  Status OpenState() {
-    const std::string clone = scratch_ + "/clone";
-    if (disk_.Exists(Keyspace::kDirectory) && !disk_.Exists(Keyspace::kMarker)) {
-      RETURN_IF_ERROR(CloneKeyspace(directory_ + "/" + Keyspace::kDirectory, clone));
-    }
-    Result<std::unique_ptr<ReplayMachine>> opened = ReplayMachine::Open(clone);
-    if (opened.status().code() == StatusCode::kDataLoss) opened = ReplayMachine::Open(scratch_ + "/anew");
-    if (!opened.ok()) return opened.status();
-    state_ = *std::move(opened);
-    for (const std::uint64_t id : replica::ListSnapshots(disk_)) {
+  // As a start: a snapshot that the log has installed since.
+  Status LoadInstalled() {
+    for (const std::uint64_t id : replica::ListSnapshots(disk_, group_)) {
       if (machine().applied() >= range_.snapshot.last) break;
       RestoreOptions from;
-      from.file = directory_ + "/" + replica::SnapshotPath(id);
+      from.file = directory_ + "/" + replica::SnapshotPath(id, group_);
       const Result<OldState> file = FromFile(from);
       if (!file.ok() || file->header.meta.last <= machine().applied()) continue;
       RETURN_IF_ERROR(state_->Install(file->header.meta.last, file->header.state_hash, file->walk));
@@ -106,7 +106,7 @@ class Remains {
     LogIndex next = machine().applied().Next();
     if (range_.first) next = std::min(next, range_.first);
     for (;;) {
-      const Result<std::vector<consensus::Entry>> entries = log_->ReadRun(kGroup, next, kLogReadBytes);
+      const Result<std::vector<consensus::Entry>> entries = log_->ReadRun(group_, next, kLogReadBytes);
       if (!entries.ok() || entries->empty()) return entries.status();
       for (const consensus::Entry& entry : *entries) {
         if (entry.index > machine().applied()) RETURN_IF_ERROR(state_->Apply(entry));
@@ -123,11 +123,62 @@ class Remains {
 
   env::Disk& disk_;
   const std::string directory_;
-  const std::string scratch_;
-  std::unique_ptr<wal::ArchiveReader> log_;
-  wal::ArchiveRange range_;
-  std::unique_ptr<ReplayMachine> state_;
+  wal::ArchiveReader* const log_;
+  const GroupId group_;
+  const wal::ArchiveRange range_;
+  const std::shared_ptr<ReplayMachine> state_;
   std::deque<std::int64_t> minute_;  // when the commands of the last one were made
+};
+
+// All that a stopped member has, in machines of its own below `scratch`.
+class Remains {
+ public:
+  Remains(env::Disk& disk, std::string directory, std::string scratch)
+      : files_{disk, std::move(directory)}, scratch_(std::move(scratch)) {}
+
+  // Of group 1, and before all else.
+  Result<OldState> Gather(RecoverReport* report) {
+    Result<std::unique_ptr<wal::ArchiveReader>> log = wal::ArchiveReader::Open(files_.disk);
+    if (!log.ok()) return log.status();
+    files_.log = *std::move(log);
+    files_.ranges = files_.log->ranges();
+    const std::string clone = scratch_ + "/clone";
+    if (files_.disk.Exists(Keyspace::kDirectory) && !files_.disk.Exists(Keyspace::kMarker)) {
+      RETURN_IF_ERROR(CloneKeyspace(files_.directory + "/" + Keyspace::kDirectory, clone));
+    }
+    Result<std::unique_ptr<ReplayMachine>> opened = ReplayMachine::Open(clone);
+    if (opened.status().code() == StatusCode::kDataLoss) opened = ReplayMachine::Open(scratch_ + "/anew");
+    if (!opened.ok()) return opened.status();
+    state_ = *std::move(opened);
+    return GroupRemains(files_, kGroup, state_).Gather(report);
+  }
+  coord::Machine& machine() { return state_->machine(); }
+
+  // DATA_LOSS: it has no copy, or none of any use.
+  Result<OldState> Space(GroupId group) {
+    Result<std::unique_ptr<ReplayMachine>> state = state_->Beside(group);
+    if (!state.ok()) return state.status();
+    RecoverReport unused;
+    return GroupRemains(files_, group, *std::move(state)).Gather(&unused);
+  }
+
+  Status AddSpaces(OldState* old, RecoverReport* report) {
+    for (const auto& [group, row] : machine().spaces().all()) {
+      if (row.phase != coord::Space::Phase::kServing) continue;
+      const Status found = Space(group).status();
+      if (!found.ok() && found.code() != StatusCode::kDataLoss) return found;
+      (found.ok() ? report->spaces : report->spaces_left_out).push_back(row.name);
+      if (found.ok()) old->spaces.push_back({row, [this, id = group] { return Space(id); }});
+    }
+    std::ranges::sort(report->spaces);
+    std::ranges::sort(report->spaces_left_out);
+    return Status::Ok();
+  }
+
+ private:
+  GroupRemains::Files files_;
+  const std::string scratch_;
+  std::shared_ptr<ReplayMachine> state_;
 };
 
 void CallTheOthers(const std::vector<coord::MemberInfo>& table, RecoverReport* report) {
@@ -174,8 +225,9 @@ Status Prepare(env::Disk& disk, const RecoverOptions& options, RecoverReport* re
   const Part scratch(options.data_dir + "/recovery.scratch");
   RETURN_IF_ERROR(disk.CreateDirectory("recovery.scratch"));
   Remains remains(disk, options.data_dir, scratch.path());
-  const Result<OldState> old = remains.Gather(report);
+  Result<OldState> old = remains.Gather(report);
   if (!old.ok()) return old.status();
+  RETURN_IF_ERROR(remains.AddSpaces(&*old, report));
   CallTheOthers(remains.machine().members(), report);
   if (options.dry_run) return Status::Ok();
   if (report->majority && !options.force) {
@@ -200,6 +252,25 @@ Status Prepare(env::Disk& disk, const RecoverOptions& options, RecoverReport* re
 }
 
 }  // namespace
+
+Result<OldSpace> SpaceInDirectory(const std::string& directory, const std::string& name, const std::string& scratch) {
+  if (std::error_code error; !fs::is_directory(directory + "/wal", error)) {
+    return Status::NotFound(directory + " is no member's data directory: it has no folder \"wal\"");
+  }
+  env::AsioExecutor executor;
+  const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(directory, executor);
+  if (!disk.ok()) return disk.status();
+  if ((*disk)->Exists("lock")) RETURN_IF_ERROR((*disk)->Lock("lock"));
+  Remains remains(**disk, directory, scratch);
+  RecoverReport unused;
+  RETURN_IF_ERROR(remains.Gather(&unused).status());
+  const coord::Space* row = remains.machine().spaces().Named(name);
+  if (row == nullptr) return Status::NotFound(directory + " knows no space " + name);
+  const Result<OldState> state = remains.Space(row->group);
+  if (state.status().code() == StatusCode::kDataLoss)
+    return Status::NotFound(directory + " has no whole copy of space " + name);
+  return OldSpace{*row, [state] { return state; }};
+}
 
 Result<RecoverReport> Recover(const RecoverOptions& options) {
   std::error_code error;

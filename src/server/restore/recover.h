@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "server/restore/restore.h"
+#include "server/restore/restore_source.h"
 
 namespace quorate::server {
 
@@ -36,6 +36,8 @@ struct RecoverReport {
   std::int64_t last_wall_ns = 0;            // of the last command; 0: the log has none
   std::uint64_t writes_in_last_minute = 0;  // before that one, as far as the log goes back
   std::uint64_t unusable_entries = 0;       // behind a hole in its log
+  std::vector<std::string> spaces;          // of which it has a copy
+  std::vector<std::string> spaces_left_out;
   // What was done, unless it was a dry run.
   std::optional<RestoreReport> restored;
   std::string kept_in;  // what the directory held
@@ -45,5 +47,8 @@ struct RecoverReport {
 // FAILED_PRECONDITION: the member runs, is alone, or has a majority. DATA_LOSS: it has no state that its log goes on
 // from.
 Result<RecoverReport> Recover(const RecoverOptions& options);
+
+// All that a stopped member's directory has of one space; it is only read. `scratch`: a directory that outlives this.
+Result<OldSpace> SpaceInDirectory(const std::string& directory, const std::string& name, const std::string& scratch);
 
 }  // namespace quorate::server

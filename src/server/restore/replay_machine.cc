@@ -15,21 +15,29 @@ constexpr std::size_t kReadBytes = 256 << 10;
 
 constexpr std::uint64_t kMemoryBytes = 512 << 20;
 
+struct ReplayStore {
+  env::AsioExecutor executor;
+  std::unique_ptr<store::RocksStore> files;
+};
+
 class ReplayMachineImpl final : public ReplayMachine {
  public:
-  Status OpenIn(const std::string& directory) {
-    store::RocksOptions rocks;
-    rocks.directory = directory;
-    Result<std::unique_ptr<store::RocksEngine>> engine = store::RocksEngine::Open(std::move(rocks), executor_);
+  explicit ReplayMachineImpl(std::shared_ptr<ReplayStore> shared) : store_(std::move(shared)) {}
+
+  static Result<std::unique_ptr<ReplayMachine>> OpenIn(const std::shared_ptr<ReplayStore>& shared, GroupId group) {
+    auto opened = std::make_unique<ReplayMachineImpl>(shared);
+    Result<std::unique_ptr<store::Engine>> engine = shared->files->Open(group, LogIndex(1));
     if (!engine.ok()) return engine.status();
-    engine_ = *std::move(engine);
+    opened->engine_ = *std::move(engine);
     coord::MachineOptions options;
+    options.group = group;
     options.memory_bytes = kMemoryBytes;
-    Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(options), *engine_);
+    Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(options), *opened->engine_);
     if (!machine.ok()) return machine.status();
-    machine_ = *std::move(machine);
-    return Status::Ok();
+    opened->machine_ = *std::move(machine);
+    return std::unique_ptr<ReplayMachine>(std::move(opened));
   }
+  Result<std::unique_ptr<ReplayMachine>> Beside(GroupId group) const override { return OpenIn(store_, group); }
 
   Status Install(LogIndex last, std::uint64_t state_hash, const std::function<Status(const Visit&)>& walk) override {
     const std::unique_ptr<replica::SnapshotSink> sink = machine_->BeginInstall(last);
@@ -86,17 +94,22 @@ class ReplayMachineImpl final : public ReplayMachine {
     return *status;
   }
 
-  env::AsioExecutor executor_;
+  const std::shared_ptr<ReplayStore> store_;
+  env::AsioExecutor& executor_ = store_->executor;
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<coord::Machine> machine_;
 };
 
 }  // namespace
 
-Result<std::unique_ptr<ReplayMachine>> ReplayMachine::Open(const std::string& directory) {
-  auto machine = std::make_unique<ReplayMachineImpl>();
-  RETURN_IF_ERROR(machine->OpenIn(directory));
-  return std::unique_ptr<ReplayMachine>(std::move(machine));
+Result<std::unique_ptr<ReplayMachine>> ReplayMachine::Open(const std::string& directory, GroupId group) {
+  const auto shared = std::make_shared<ReplayStore>();
+  store::RocksOptions rocks;
+  rocks.directory = directory;
+  Result<std::unique_ptr<store::RocksStore>> files = store::RocksStore::Open(std::move(rocks), shared->executor);
+  if (!files.ok()) return files.status();
+  shared->files = *std::move(files);
+  return ReplayMachineImpl::OpenIn(shared, group);
 }
 
 }  // namespace quorate::server

@@ -21,8 +21,11 @@ namespace quorate::server {
 class ReplayMachine {
  public:
   // `directory` is for what does not fit into memory; it is the caller's to remove.
-  static Result<std::unique_ptr<ReplayMachine>> Open(const std::string& directory);
+  static Result<std::unique_ptr<ReplayMachine>> Open(const std::string& directory, GroupId group = GroupId(1));
   virtual ~ReplayMachine() = default;
+
+  // That of another group in the same directory.
+  virtual Result<std::unique_ptr<ReplayMachine>> Beside(GroupId group) const = 0;
 
   using Visit = std::function<Status(std::vector<replica::SnapshotRow>)>;
   // From the rows of a snapshot, as `walk` gives them.

@@ -15,6 +15,7 @@
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "fleet/copy_spec.h"
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_file.h"
 #include "server/directory/data_directory.h"
@@ -27,6 +28,7 @@
 #include "server/restore/restore_etcd.h"
 #include "server/restore/restore_rows.h"
 #include "server/restore/restore_source.h"
+#include "server/restore/restore_spaces.h"
 #include "wal/archive.h"
 
 namespace quorate::server {
@@ -41,19 +43,25 @@ constexpr GroupId kGroup{1};
 constexpr std::size_t kReadBytes = 1 << 20;
 constexpr std::uint64_t kLogReadBytes = 4 << 20;
 
+SpacePart WholeFile() {
+  return {std::nullopt, 0, UINT64_MAX};
+}
+
 // A snapshot file, read from its beginning as often as it is wanted.
 class FileRows {
  public:
-  explicit FileRows(std::string path) : path_(std::move(path)) {}
+  FileRows(std::string path, SpacePart part) : path_(std::move(path)), part_(std::move(part)) {}
 
   // Ok: the whole file was right.
   Status Walk(const Visit& visit) {
     std::ifstream input(path_, std::ios::binary);
     if (!input) return Status::NotFound(path_ + ": cannot be opened");
     reader_.emplace();
-    std::string piece(kReadBytes, '\0');
+    if (part_.offset != 0) input.seekg(static_cast<std::streamoff>(part_.offset));
+    std::string piece(std::min(kReadBytes, part_.snapshot_bytes), '\0');
     for (;;) {
-      input.read(piece.data(), static_cast<std::streamsize>(piece.size()));
+      input.read(piece.data(),
+                 static_cast<std::streamsize>(std::min(piece.size(), part_.snapshot_bytes - reader_->offset())));
       const auto length = static_cast<std::size_t>(input.gcount());
       if (length == 0) return Named(reader_->Finish());
       RETURN_IF_ERROR(Named(reader_->Add(std::string_view(piece).substr(0, length))));
@@ -65,10 +73,13 @@ class FileRows {
 
  private:
   Status Named(const Status& status) const {
-    return status.ok() ? status : Status(status.code(), path_ + ": " + status.message());
+    return status.ok() ? status
+                       : Status(status.code(),
+                                path_ + (part_.space ? ", space " + part_.name() : "") + ": " + status.message());
   }
 
   const std::string path_;
+  const SpacePart part_;
   std::optional<SnapshotReader> reader_;
 };
 
@@ -159,7 +170,9 @@ class Replay {
     if (!base.ok()) return base.status();
     header_.cluster = log_.cluster();
     if (base->empty()) return Status::Ok();
-    FileRows file(*base);
+    const Result<std::vector<SpacePart>> parts = PartsOf(*base);
+    if (!parts.ok()) return parts.status();
+    FileRows file(*base, parts->empty() ? WholeFile() : parts->front());
     RETURN_IF_ERROR(file.Walk([](const auto&) { return Status::Ok(); }));  // whole, before anything is made of it
     header_ = file.header();
     if (header_.cluster != log_.cluster()) {
@@ -280,41 +293,56 @@ std::string NewToken(const RestoreOptions& options, const OldState& old, Revisio
   w.PutId(old.header.meta.last);
   w.Put64(old.header.state_hash);
   w.PutVarint(static_cast<std::uint64_t>(bump));
+  if (!old.spaces.empty()) w.PutSigned(old.header.created_wall_ns);  // two backups may differ in those alone
   replica::Sha256 sha;
   sha.Add(w.str());
   return RestoredToken(options.config.token, replica::SnapshotDigestText(sha.Digest()).substr(0, 16));
 }
 
-Status WriteFile(env::PosixDisk& disk, const std::string& path, const SnapshotHeader& header, const OldState& old,
-                 RestoreRows* rows, RestoreReport* report) {
-  Result<std::unique_ptr<env::File>> file = disk.Create(path);
+Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const OldState& old, Revision bump,
+                 const std::vector<SnapshotRow>& spaces, RestoreReport* report) {
+  Result<std::unique_ptr<env::File>> file = disk.Create(replica::SnapshotPath(header.meta.id, header.group));
   if (!file.ok()) return file.status();
-  replica::SnapshotWriter writer;
   std::uint64_t at = 0;
-  const auto write = [&](const std::string& bytes) {
-    const Status written = (*file)->Write(at, bytes);
-    at += bytes.size();
-    return written;
-  };
-  RETURN_IF_ERROR(write(writer.Header(header)));
-  RETURN_IF_ERROR(
-      old.walk([&](std::vector<SnapshotRow> some) { return write(writer.Rows(rows->Pass(std::move(some)))); }));
-  RETURN_IF_ERROR(write(writer.Rows(rows->End())));
-  RETURN_IF_ERROR(write(writer.End()));
-  report->rows = writer.rows();
-  report->bytes = writer.size();
-  RETURN_IF_ERROR((*file)->Sync());
-  return disk.SyncDirectory(replica::kSnapshotDirectory);
+  const Result<std::uint64_t> rows = WriteRestored(old, header, bump, spaces, [&](std::string_view bytes) {
+    return (*file)->Write(std::exchange(at, at + bytes.size()), bytes);
+  });
+  if (!rows.ok()) return rows.status();
+  report->rows += *rows;
+  report->bytes += at;
+  return (*file)->Sync();
 }
 
-SnapshotHeader NewHeader(const OldState& old, Revision bump, const ServeConfig& config) {
+// Those that are placed on this member.
+Status WriteSpaces(env::PosixDisk& disk, const OldState& old, const std::vector<coord::Space>& spaces, Revision bump,
+                   wal::RestoredLog* log, RestoreReport* report) {
+  for (std::size_t i = 0; i < spaces.size(); ++i) {
+    const coord::Space& space = spaces[i];
+    report->spaces.push_back(space.name);
+    const ReplicaId copy = coord::CopyOn(log->identity.self, space.wanted);
+    if (!copy) continue;
+    const Result<OldState> state = old.spaces[i].open();
+    if (!state.ok()) return state.status();
+    SnapshotHeader header = state->header;
+    header.cluster = ClusterId(space.group.value);
+    header.group = space.group;
+    header.meta.last = std::max(header.meta.last, LogIndex(1));
+    header.meta.members = {space.first, {}, {}};
+    header.meta.id = replica::MakeSnapshotId(header.cluster, ReplicaId(), Incarnation(), 1);
+    RETURN_IF_ERROR(WriteFile(disk, header, *state, bump, {}, report));
+    log->begun.push_back({space.group, fleet::EncodeCopySpec(fleet::SpecOf(space, copy)), header.meta});
+  }
+  std::ranges::sort(report->spaces);
+  return Status::Ok();
+}
+
+SnapshotHeader NewHeader(const OldState& old, const ServeConfig& config) {
   SnapshotHeader header = old.header;
   header.cluster = MakeClusterId(config.members, config.token);
   header.group = kGroup;
   header.meta.members = {};
   for (const Member& member : config.members) header.meta.members.voters.push_back(member.id);
   header.meta.id = replica::MakeSnapshotId(header.cluster, ReplicaId(), Incarnation(), 1);
-  header.revision = old.header.revision + bump;
   return header;
 }
 
@@ -345,45 +373,46 @@ Status Fill(const std::string& part, const OldState& old, const RestoreOptions& 
   SetIdentities(&config);
   const auto self = std::find_if(config.members.begin(), config.members.end(),
                                  [&](const Member& member) { return member.name == config.name; });
-  SnapshotHeader header = NewHeader(old, bump, config);
-  RestoreRows counting(header.revision, bump != 0);
-  RETURN_IF_ERROR(old.walk([&](std::vector<SnapshotRow> some) {
-    counting.Pass(std::move(some));
-    return Status::Ok();
-  }));
-  counting.End();
-  if (bump == 0 && counting.has_locks()) {
-    return Status::FailedPrecondition(
-        "this state has locks, and with --bump-revision 0 their fencing tokens would be given out a second time: raise "
-        "the revision by more than the cluster has made since, for instance --bump-revision " +
-        std::to_string(kDefaultBump));
-  }
-  header.state_hash += counting.hash_change();
+  const SnapshotHeader header = NewHeader(old, config);
+  const Result<OldFleet> former = FleetOf(old);
+  if (!former.ok()) return former.status();
+  report->spaces_left_out = former->left_out;
+  const std::vector<coord::Space> spaces = PlaceRestored(old, former->policy, config);
 
   env::AsioExecutor executor;
   Result<std::unique_ptr<env::PosixDisk>> opened = env::PosixDisk::Open(part, executor);
   if (!opened.ok()) return opened.status();
   env::PosixDisk& disk = **opened;
   RETURN_IF_ERROR(replica::PrepareSnapshotDirectory(disk));
-  RestoreRows rows(header.revision, bump != 0);
-  RETURN_IF_ERROR(WriteFile(disk, replica::SnapshotPath(header.meta.id), header, old, &rows, report));
+  RETURN_IF_ERROR(WriteFile(disk, header, old, bump, TableOf(spaces, former->policy), report));
   wal::RestoredLog log;
   log.identity = {header.cluster, self->id, config.protocol};
   log.group = kGroup;
   log.meta = header.meta;
+  RETURN_IF_ERROR(WriteSpaces(disk, old, spaces, bump, &log, report));
+  RETURN_IF_ERROR(disk.SyncDirectory(replica::kSnapshotDirectory));
   RETURN_IF_ERROR(wal::CreateRestored(disk, log));
   RETURN_IF_ERROR(WriteClusterFile(disk, config));
   report->cluster = header.cluster;
   report->member = self->id;
   report->last = header.meta.last;
   report->old_revision = old.header.revision;
-  report->revision = header.revision;
+  report->revision = header.revision + bump;
   return Status::Ok();
 }
 
 std::string WithoutSlash(std::string path) {
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
   return path;
+}
+
+Result<OldState> FromParts(const std::string& path, const std::vector<SpacePart>& parts, const std::string& scratch) {
+  Result<OldState> old = FromPart(path, parts.front(), scratch);
+  for (std::size_t i = 1; old.ok() && i < parts.size(); ++i) {
+    old->spaces.push_back(
+        {*parts[i].space, [path, part = parts[i], scratch] { return FromPart(path, part, scratch + "-space"); }});
+  }
+  return old;
 }
 
 Status CheckTarget(const std::string& directory) {
@@ -414,6 +443,9 @@ std::int64_t WallOf(const consensus::Entry& entry) {
 
 Result<OldState> FromFile(const RestoreOptions& options) {
   const std::string& path = options.file;
+  const Result<std::vector<SpacePart>> parts = PartsOf(path);
+  if (!parts.ok()) return parts.status();
+  if (!parts->empty()) return FromParts(path, *parts, WithoutSlash(options.config.data_dir) + ".replay");
   OldState old;
   if (etcd_file::EtcdFileReader::Recognizes(path)) {
     Result<etcd_file::DatabaseLock> lock = etcd_file::DatabaseLock::Take(path);
@@ -429,21 +461,68 @@ Result<OldState> FromFile(const RestoreOptions& options) {
                    const Visit& visit) { return state->Walk(visit); };
     return old;
   }
-  const auto file = std::make_shared<FileRows>(path);
+  return FromPart(path, WholeFile(), {});
+}
+
+Result<OldState> FromPart(const std::string& path, const SpacePart& part, const std::string& scratch) {
+  const auto file = std::make_shared<FileRows>(path, part);
   // All of it is read before anything is made of it.
   RETURN_IF_ERROR(file->Walk([](const auto&) { return Status::Ok(); }));
+  OldState old;
   old.header = file->header();
   old.walk = [file](const Visit& visit) { return file->Walk(visit); };
+  if (part.log_bytes == 0) return old;
+  const auto replayed = std::make_shared<std::pair<Part, std::unique_ptr<ReplayMachine>>>(scratch, nullptr);
+  Result<std::unique_ptr<ReplayMachine>> opened = ReplayMachine::Open(scratch, old.header.group);
+  if (!opened.ok()) return opened.status();
+  ReplayMachine& state = *(replayed->second = *std::move(opened));
+  if (old.header.meta.last) RETURN_IF_ERROR(state.Install(old.header.meta.last, old.header.state_hash, old.walk));
+  RETURN_IF_ERROR(WalkPartLog(path, part, [&](const consensus::Entry& entry) {
+    if (entry.index != old.header.meta.last.Next()) return Status::DataLoss(path + ": its log has a hole");
+    old.header.meta.last = entry.index;
+    old.header.meta.ballot = entry.ballot;
+    return state.Apply(entry);
+  }));
+  old.header.revision = state.machine().revision();
+  old.header.state_hash = state.machine().StateHash();
+  old.header.feature_level = state.machine().feature_level();
+  old.walk = [replayed](const Visit& visit) { return replayed->second->Walk(visit); };
   return old;
+}
+
+Result<std::uint64_t> WriteRestored(const OldState& old, SnapshotHeader header, Revision bump,
+                                    const std::vector<SnapshotRow>& spaces,
+                                    const std::function<Status(std::string_view)>& write) {
+  if (bump < 0 || old.header.revision > std::numeric_limits<Revision>::max() - bump) {
+    return Status::InvalidArgument("--bump-revision: the revision would be out of range");
+  }
+  header.revision += bump;
+  RestoreRows counting(header.revision, bump != 0, spaces);
+  RETURN_IF_ERROR(old.walk([&](std::vector<SnapshotRow> some) {
+    counting.Pass(std::move(some));
+    return Status::Ok();
+  }));
+  counting.End();
+  if (bump == 0 && counting.has_locks()) {
+    return Status::FailedPrecondition(
+        "this state has locks, and with --bump-revision 0 their fencing tokens would be given out a second time: raise "
+        "the revision by more than the cluster has made since, for instance --bump-revision " +
+        std::to_string(kDefaultBump));
+  }
+  header.state_hash += counting.hash_change();
+  RestoreRows rows(header.revision, bump != 0, spaces);
+  replica::SnapshotWriter writer;
+  RETURN_IF_ERROR(write(writer.Header(header)));
+  RETURN_IF_ERROR(
+      old.walk([&](std::vector<SnapshotRow> some) { return write(writer.Rows(rows.Pass(std::move(some)))); }));
+  RETURN_IF_ERROR(write(writer.Rows(rows.End())));
+  RETURN_IF_ERROR(write(writer.End()));
+  return writer.rows();
 }
 
 Result<RestoreReport> RestoreFrom(const OldState& old, const RestoreOptions& options) {
   const std::string directory = WithoutSlash(options.config.data_dir);
   const Part part(directory + ".part");
-  const Revision bump = BumpOf(options, old);
-  if (bump < 0 || old.header.revision > std::numeric_limits<Revision>::max() - bump) {
-    return Status::InvalidArgument("--bump-revision: the revision would be out of range");
-  }
   RestoreReport report;
   RETURN_IF_ERROR(Fill(part.path(), old, options, options.config, &report));
   RETURN_IF_ERROR(MoveInPlace(part.path(), directory));

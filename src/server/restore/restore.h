@@ -41,7 +41,9 @@ struct RestoreReport {
   Revision old_revision = 0;
   Revision revision = 0;
   std::uint64_t rows = 0;
-  std::uint64_t bytes = 0;  // of the state
+  std::uint64_t bytes = 0;                   // of the state
+  std::vector<std::string> spaces;           // that the new cluster has
+  std::vector<std::string> spaces_left_out;  // that the old one had besides
 };
 
 // FAILED_PRECONDITION: the directory exists, or file and old directory are of different clusters. OUT_OF_RANGE: what

@@ -43,6 +43,10 @@ void RestoreRows::InsertCompaction(std::vector<SnapshotRow>* out) {
   hash_change_ += HashOf(out->back());
 }
 
+void RestoreRows::InsertSpaces(std::vector<SnapshotRow>* out) {
+  for (SnapshotRow& row : std::exchange(spaces_, {})) hash_change_ += HashOf(out->emplace_back(std::move(row)));
+}
+
 // The first row of its table: all locks are forgotten, and no token of the old cluster is above the new revision.
 void RestoreRows::InsertTokenBound(std::vector<SnapshotRow>* out) {
   has_locks_ = true;
@@ -72,7 +76,8 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
         row.table > static_cast<std::uint8_t>(Table::kMeta) || (meta && row.key >= store::kCompactRevisionKey);
     if (compacted_ && !inserted_ && behind) InsertCompaction(&out);
     if (!has_locks_ && IsOf(row, Table::kLock)) InsertTokenBound(&out);
-    const bool replaced = compacted_ && meta && row.key == store::kCompactRevisionKey;
+    if (row.table >= static_cast<std::uint8_t>(Table::kSpace)) InsertSpaces(&out);
+    const bool replaced = IsOf(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
     const bool leader = IsOf(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
     if (replaced || leader || IsOfGrants(row) || IsOf(row, Table::kMembership) || IsOf(row, Table::kAlarm) ||
         IsOf(row, Table::kToken) || IsOf(row, Table::kIntent)) {
@@ -91,6 +96,7 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
 std::vector<SnapshotRow> RestoreRows::End() {
   std::vector<SnapshotRow> out;
   if (compacted_ && !inserted_) InsertCompaction(&out);
+  InsertSpaces(&out);
   return out;
 }
 

@@ -5,10 +5,12 @@
 // compacted: no watcher or cache of the old cluster's clients can take a new revision for one that it has seen, and who
 // asks for an old one is told to read everything again. Leases keep their time: cluster time stands while no member
 // runs. Locks keep their guards and lose their holders and waiters, since others may have held them after the backup.
+// The table of spaces is the one that is given: the old one is about groups that are not there any more.
 // Called by restore.cc. Plain values.
 #pragma once
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -19,7 +21,8 @@ namespace quorate::server {
 class RestoreRows {
  public:
   // `revision` of the new cluster. `compacted`: whether it counts as compacted up to there.
-  RestoreRows(Revision revision, bool compacted) : revision_(revision), compacted_(compacted) {}
+  RestoreRows(Revision revision, bool compacted, std::vector<replica::SnapshotRow> spaces = {})
+      : revision_(revision), compacted_(compacted), spaces_(std::move(spaces)) {}
 
   // Rows in their order; gives those of the new cluster, in order too.
   std::vector<replica::SnapshotRow> Pass(std::vector<replica::SnapshotRow> rows);
@@ -30,11 +33,13 @@ class RestoreRows {
 
  private:
   void InsertCompaction(std::vector<replica::SnapshotRow>* out);
+  void InsertSpaces(std::vector<replica::SnapshotRow>* out);
   void InsertTokenBound(std::vector<replica::SnapshotRow>* out);
   void LiftConsul(replica::SnapshotRow row, std::vector<replica::SnapshotRow>* out);
 
   const Revision revision_;
   const bool compacted_;
+  std::vector<replica::SnapshotRow> spaces_;  // until they are inserted
   bool has_locks_ = false;
   bool inserted_ = false;
   bool has_consul_ = false;

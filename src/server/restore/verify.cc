@@ -4,6 +4,7 @@
 #include <memory>
 #include <system_error>
 
+#include "coord/space/table.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "replica/snapshot_directory.h"
@@ -28,6 +29,17 @@ Status ReadEveryKey(const coord::Machine& machine, VerifiedSnapshot* found) {
     for (const store::KeyValue& kv : read->kvs) found->value_bytes += kv.value.size();
     if (page.end == all) return Status::Ok();
   }
+}
+
+Status ReadSpace(const RestoreOptions& of, const ReplayMachine& first, VerifiedSnapshot* found) {
+  const Result<OldState> state = FromFile(of);
+  if (!state.ok()) return state.status();
+  const Result<std::unique_ptr<ReplayMachine>> loaded = first.Beside(state->header.group);
+  if (!loaded.ok()) return loaded.status();
+  RETURN_IF_ERROR((*loaded)->Install(state->header.meta.last, state->header.state_hash, state->walk));
+  ++found->spaces;
+  found->leases += (*loaded)->machine().Leases().size();
+  return ReadEveryKey((*loaded)->machine(), found);
 }
 
 }  // namespace
@@ -59,6 +71,12 @@ Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::stri
   VerifiedSnapshot found{report->old_revision, state->header.created_wall_ns};
   found.leases = (*loaded)->machine().Leases().size();
   RETURN_IF_ERROR(ReadEveryKey((*loaded)->machine(), &found));
+  for (const auto& [group, space] : (*loaded)->machine().spaces().all()) {
+    for (const std::uint64_t id : replica::ListSnapshots(**disk, group)) {
+      options.file = options.config.data_dir + "/" + replica::SnapshotPath(id, group);
+      RETURN_IF_ERROR(ReadSpace(options, **loaded, &found));
+    }
+  }
   return found;
 }
 

@@ -16,6 +16,7 @@ struct VerifiedSnapshot {
   std::uint64_t keys = 0;
   std::uint64_t value_bytes = 0;
   std::uint64_t leases = 0;
+  std::uint64_t spaces = 0;  // besides the first; the sums are of all
 };
 
 // The scratch place is made in the folder `below`.

@@ -1,0 +1,70 @@
+// IncomingFile: writes what arrives to NAME.part; Keep gives it its name, and without that it goes.
+//
+// Used by the commands that save. Thread rule: one thread, blocking.
+#pragma once
+
+#include <cstdio>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "env/posix/asio_executor.h"
+#include "env/posix/posix_disk.h"
+
+namespace quorate::cli {
+
+class IncomingFile {
+ public:
+  explicit IncomingFile(const std::string& path) : place_(path), part_(place_.name + ".part") {}
+  ~IncomingFile() {
+    if (file_ == nullptr) return;
+    file_ = nullptr;
+    if (!kept_ && !disk_->Remove(part_).ok()) std::fprintf(stderr, "%s is left behind\n", part_.c_str());
+  }
+  IncomingFile(const IncomingFile&) = delete;
+  IncomingFile& operator=(const IncomingFile&) = delete;
+
+  Status Open() {
+    Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(place_.directory, executor_);
+    if (!disk.ok()) return disk.status();
+    disk_ = *std::move(disk);
+    if (disk_->Exists(part_)) RETURN_IF_ERROR(disk_->Remove(part_));
+    Result<std::unique_ptr<env::File>> file = disk_->Create(part_);
+    if (!file.ok()) return file.status();
+    file_ = *std::move(file);
+    return Status::Ok();
+  }
+  Status Add(std::string_view bytes) {
+    offset_ += bytes.size();
+    return file_->Write(offset_ - bytes.size(), bytes);
+  }
+  Status Keep() {
+    RETURN_IF_ERROR(file_->Sync());
+    RETURN_IF_ERROR(disk_->Rename(part_, place_.name));
+    kept_ = true;
+    return disk_->SyncDirectory("");
+  }
+
+ private:
+  // Where the file is to be: its directory as a disk, and its name below it.
+  struct Place {
+    explicit Place(const std::string& file) {
+      const std::size_t slash = file.rfind('/');
+      directory = slash == std::string::npos ? "." : slash == 0 ? "/" : file.substr(0, slash);
+      name = slash == std::string::npos ? file : file.substr(slash + 1);
+    }
+    std::string directory;
+    std::string name;
+  };
+
+  const Place place_;
+  const std::string part_;
+  env::AsioExecutor executor_;
+  std::unique_ptr<env::PosixDisk> disk_;
+  std::unique_ptr<env::File> file_;
+  std::uint64_t offset_ = 0;
+  bool kept_ = false;
+};
+
+}  // namespace quorate::cli

@@ -1,0 +1,267 @@
+#include "server/spaces/backup/backups.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "fleet/nursery.h"
+#include "server/spaces/backup/deleted_spaces.h"
+#include "server/spaces/backup/pins.h"
+#include "server/spaces/backup/relay.h"
+#include "server/spaces/messages.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kGateMs = 20'000;
+constexpr std::uint64_t kKeepEveryNs = 5'000'000'000;
+
+Status MalformedCall() {
+  return Status::InvalidArgument("quorate: the request is malformed");
+}
+
+// To be called `count` times; then `done` is told the first failure.
+fleet::Done AfterAll(std::size_t count, fleet::Done done) {
+  return [state = std::make_shared<std::pair<std::size_t, Status>>(count, Status()),
+          done = std::move(done)](const Status& status) {
+    if (state->second.ok()) state->second = status;
+    if (--state->first == 0) done(state->second);
+  };
+}
+
+fleet::Done ThenAnswer(Relay::Answer answer) {
+  return [answer = std::move(answer)](const Status& status) { status.ok() ? answer(std::string()) : answer(status); };
+}
+
+// Of the copies that vote, the one on this node, else the leader's.
+ReplicaId BestSource(const coord::Space& space, ReplicaId self, const fleet::Reports& reports) {
+  const auto found = reports.find(space.group);
+  if (found == reports.end() || found->second.empty()) return {};
+  return std::ranges::max(found->second, {},
+                          [&](const fleet::CopyReport& one) {
+                            return std::tuple(one.votes, std::ranges::binary_search(space.wanted, one.copy),
+                                              coord::SeatOf(one.copy) == coord::SeatOf(self), one.leads);
+                          })
+      .copy;
+}
+
+class FleetBackups final : public Backups {
+ public:
+  FleetBackups(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions)
+      : fleet_(fleet), site_(fleet.site()), spaces_(spaces), transactions_(transactions) {
+    Serve("Backups/Pin", &FleetBackups::Pin);
+    Serve("Backups/Deleted", &FleetBackups::Deleted);
+    Serve("Backups/Read", &FleetBackups::Read);
+    Serve("Backups/Plant", &FleetBackups::Plant);
+  }
+
+  void KeepLast(fleet::Copy& copy, fleet::Done done) override { deleted_.Keep(copy, std::move(done)); }
+  void Tick() override {
+    relay_.Tick();
+    pins_.Tick();
+    deleted_.Tick();
+    nursery_.Tick();
+    std::erase_if(kept_ns_, [this](const auto& kept) { return kept.second + kKeepEveryNs <= site_.now_ns(); });
+  }
+
+ private:
+  using Answer = Relay::Answer;
+  using Word = Relay::Word;
+
+  template <class Request>
+  void Serve(const char* method, void (FleetBackups::*answer)(const Request&, const Answer&)) {
+    site_.first_group.backend().ServeCalls(
+        method, [this, answer](const coord::RequestContext&, const std::string& encoded, const Answer& done) {
+          Request request;
+          request.ParseFromString(encoded) ? (this->*answer)(request, done) : done(MalformedCall());
+        });
+  }
+
+  // ---- the node that is asked
+
+  void Pin(const v1::PinRequest& request, const Answer& answer) {
+    const auto choose = [this, request, answer](const fleet::Reports& reports) {
+      const Result<v1::BackupParts> parts = Choose(request, reports);
+      if (!parts.ok()) return answer(parts.status());
+      PinTogether(*parts, [this, answer, all = *parts](const Status& status) {
+        if (status.ok()) return answer(all.SerializeAsString());
+        TellAll(Word::kUnpin, all.parts(0));
+        answer(status);
+      });
+    };
+    site_.first_group.backend().ReadBarrier({}, [this, answer, choose](const Status& passed) {
+      if (!passed.ok()) return answer(passed);
+      site_.table().all().empty() ? choose({}) : fleet_.census().Take({}, choose);
+    });
+  }
+
+  Result<v1::BackupParts> Choose(const v1::PinRequest& request, const fleet::Reports& reports) const {
+    const fleet::Nodes nodes = fleet_.keeper().nodes();
+    const std::uint64_t pin = site_.random.Next() | 1;
+    v1::BackupParts parts;
+    const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
+      v1::BackupPart& part = *parts.add_parts();
+      part.set_name(std::string(name));
+      part.set_space_id(group.value);
+      part.set_node_id(site_.NodeOf(source).value);
+      part.set_node(NameOfNode(nodes, source));
+      part.set_pin(pin);
+      part.set_with_log(!request.survivor().empty());
+    };
+    if (!request.survivor().empty()) {
+      const Result<coord::Space> row = fleet_.admin().Row(request.name());
+      const Result<fleet::NodeFacts> node = fleet::NodeNamed(nodes, request.survivor());
+      if (!row.ok() || !node.ok()) return row.ok() ? node.status() : row.status();
+      add(row->name, row->group, node->id);
+      return parts;
+    }
+    const bool all = request.name().empty();
+    if (all || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kFleetGroup, site_.self);
+    for (const auto& [group, row] : site_.table().all()) {
+      const bool wanted = all ? std::ranges::count(request.ignore(), row.name) == 0 : row.name == request.name();
+      if (!wanted || row.phase != coord::Space::Phase::kServing) continue;
+      if (!fleet::MajorityIsHeard(row.voters, nodes)) {
+        return Status::FailedPrecondition("quorate: most copies of space " + row.name + " cannot be reached" +
+                                          (all ? ": --ignore saves the others" : ""));
+      }
+      const ReplicaId source = BestSource(row, site_.self, reports);
+      if (!source) return Status(StatusCode::kAborted, "quorate: no copy of space " + row.name + " answers");
+      add(row.name, group, source);
+    }
+    if (parts.parts().empty()) {
+      RETURN_IF_ERROR(fleet_.admin().Row(request.name()).status());
+      return Status::FailedPrecondition("quorate: space " + request.name() + " is being restored or deleted");
+    }
+    std::uint64_t behind = parts.parts_size();
+    for (v1::BackupPart& part : *parts.mutable_parts()) part.set_parts_behind(--behind);
+    return parts;
+  }
+
+  // Also one space alone: a transaction that was answered may not have written there yet.
+  void PinTogether(const v1::BackupParts& parts, const fleet::Done& done) {
+    const bool transacts = site_.first_group.machine().feature_level() >= coord::kTransactionsLevel;
+    if (!transacts || parts.parts(0).with_log()) return PinEach(parts, done);
+    std::vector<GroupId> groups;
+    for (const v1::BackupPart& part : parts.parts()) groups.emplace_back(part.space_id());
+    transactions_.CloseGate(std::move(groups), kGateMs, [this, parts, done](const Result<fleet::Gate>& gate) {
+      if (!gate.ok()) return done(gate.status());
+      PinEach(parts, [this, gate = *gate, done](const Status& pinned) {
+        transactions_.OpenGate(gate, [pinned, done](const Status& opened) { done(pinned.ok() ? opened : pinned); });
+      });
+    });
+  }
+
+  void PinEach(const v1::BackupParts& parts, fleet::Done done) {
+    const fleet::Done one = AfterAll(parts.parts_size(), std::move(done));
+    for (const v1::BackupPart& part : parts.parts()) {
+      relay_.Ask(ReplicaId(part.node_id()), Word::kPin, About(part),
+                 [one](const Result<std::string>& pinned) { one(pinned.status()); });
+    }
+  }
+
+  static std::string About(const v1::BackupPart& part) {
+    v1::ReadPartRequest request;
+    *request.mutable_part() = part;
+    return request.SerializeAsString();
+  }
+
+  // Builds without spaces are sent nothing.
+  fleet::Nodes Listening() const {
+    fleet::Nodes nodes = fleet_.keeper().nodes();
+    const bool others = site_.first_group.machine().feature_level() >= coord::kSpacesLevel;
+    std::erase_if(nodes,
+                  [&](const fleet::NodeFacts& node) { return !node.heard || (!others && node.id != site_.self); });
+    return nodes;
+  }
+
+  void TellAll(Word word, const v1::BackupPart& part) {
+    for (const fleet::NodeFacts& node : Listening())
+      relay_.Ask(node.id, word, About(part), [](const Result<std::string>&) {});
+  }
+
+  void Read(const v1::ReadPartRequest& request, const Answer& answer) {
+    const v1::BackupPart& part = request.part();
+    if (part.pin() != 0 && kept_ns_.emplace(part.pin(), site_.now_ns()).second) TellAll(Word::kKeep, part);
+    relay_.Ask(ReplicaId(part.node_id()), Word::kRead, request.SerializeAsString(), answer);
+  }
+
+  void Deleted(const v1::DeletedRequest&, const Answer& answer) {
+    const fleet::Nodes nodes = Listening();
+    const auto all = std::make_shared<v1::BackupParts>();
+    const fleet::Done one =
+        AfterAll(nodes.size() + 1, [all, answer](const Status&) { answer(all->SerializeAsString()); });
+    for (const fleet::NodeFacts& node : nodes) {
+      relay_.Ask(node.id, Word::kDeleted, {}, [all, one, node](const Result<std::string>& told) {
+        v1::BackupParts there;
+        if (!told.ok() || !there.ParseFromString(*told)) return one({});
+        for (v1::BackupPart& part : *there.mutable_parts()) {
+          part.set_node_id(node.id.value);
+          part.set_node(node.name);
+        }
+        all->MergeFrom(there);
+        one({});
+      });
+    }
+    one({});
+  }
+
+  void Plant(const v1::PlantRequest& request, const Answer& answer) {
+    if (request.space_id() != 0) return nursery_.Add(GroupId(request.space_id()), request.data(), ThenAnswer(answer));
+    Result<coord::Space> space = spaces_.NewSpace(request.settings());
+    if (!space.ok()) return answer(space.status());
+    nursery_.Begin(*std::move(space), request.replace(), [answer](const Result<GroupId>& group) {
+      if (!group.ok()) return answer(group.status());
+      v1::PlantResponse response;
+      response.set_space_id(group->value);
+      answer(response.SerializeAsString());
+    });
+  }
+
+  // ---- the node that has it
+
+  void OnAsked(Word word, const std::string& encoded, const Answer& answer) {
+    v1::ReadPartRequest request;
+    if (!request.ParseFromString(encoded)) return answer(MalformedCall());
+    const auto give = [answer](const Result<PartStream::Piece>& piece) {
+      if (!piece.ok()) return answer(piece.status());
+      v1::PartPiece message;
+      message.set_data(piece->bytes.ToString());
+      message.set_last(piece->last);
+      answer(message.SerializeAsString());
+    };
+    const std::uint64_t pin = request.part().pin();
+    switch (word) {
+      case Word::kPin:
+        return pins_.Pin(request.part(), ThenAnswer(answer));
+      case Word::kRead:
+        return pin != 0 ? pins_.Read(request, give) : give(deleted_.Read(request));
+      case Word::kDeleted:
+        return answer(deleted_.List().SerializeAsString());
+      case Word::kKeep:
+      case Word::kUnpin:
+        word == Word::kKeep ? pins_.Keep(pin) : pins_.Unpin(pin);
+        return answer(std::string());
+      case Word::kAnswer:
+        break;
+    }
+    answer(MalformedCall());
+  }
+
+  fleet::Fleet& fleet_;
+  fleet::Site& site_;
+  const Service& spaces_;
+  fleet::Transactions& transactions_;
+  Pins pins_{fleet_};
+  DeletedSpaces deleted_{fleet_};
+  fleet::Nursery nursery_{fleet_};
+  Relay relay_{site_, std::bind_front(&FleetBackups::OnAsked, this)};
+  std::map<std::uint64_t, std::uint64_t> kept_ns_;  // when all nodes were told that a backup goes on
+};
+
+}  // namespace
+
+std::unique_ptr<Backups> Backups::Make(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions) {
+  return std::make_unique<FleetBackups>(fleet, spaces, transactions);
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,23 @@
+// Backups: quorate.v1.Backups, over the fleet. The frontend has judged who asks.
+//
+// Owned by FleetNode. Thread rule: the home thread. It is destroyed before all that it was given.
+#pragma once
+
+#include <memory>
+
+#include "fleet/fleet.h"
+#include "fleet/txn/transactions.h"
+#include "server/spaces/service.h"
+
+namespace quorate::server::spaces {
+
+class Backups {
+ public:
+  static std::unique_ptr<Backups> Make(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions);
+  virtual ~Backups() = default;
+
+  virtual void KeepLast(fleet::Copy& copy, fleet::Done done) = 0;  // FleetOptions::keep_last
+  virtual void Tick() = 0;                                         // with the fleet's
+};
+
+}  // namespace quorate::server::spaces

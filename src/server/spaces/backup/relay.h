@@ -1,0 +1,48 @@
+// Relay: puts a question about backups to any node, this one too. So a client needs to reach only one.
+//
+// Owned by Backups. Thread rule: the home thread. Invariant: while this lives, each question is answered once.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "fleet/site.h"
+
+namespace quorate::server::spaces {
+
+class Relay final : private fleet::ChannelListener {
+ public:
+  // On the wire, before a number (varint) and the message (byte string). An answer has a status code between them.
+  enum class Word : std::uint8_t { kAnswer = 1, kPin = 2, kKeep = 3, kRead = 4, kDeleted = 5, kUnpin = 6 };
+  using Answer = std::function<void(Result<std::string>)>;
+  using Serve = std::function<void(Word, const std::string& request, const Answer&)>;
+
+  Relay(fleet::Site& site, Serve serve);
+  ~Relay() override;
+  Relay(const Relay&) = delete;
+  Relay& operator=(const Relay&) = delete;
+
+  void Ask(ReplicaId node, Word word, const std::string& request, Answer answer);
+  void Tick();
+
+ private:
+  struct Asked {
+    ReplicaId node;
+    std::uint64_t deadline_ns = 0;
+    Answer answer;
+  };
+  void OnFrame(ReplicaId node, Bytes body) override;
+  void OnLinkDown(ReplicaId node) override;
+  Answer AnswerTo(ReplicaId node, std::uint64_t number);
+  void OnAnswer(ReplicaId node, std::uint64_t number, Result<std::string> answer);
+
+  fleet::Site& site_;
+  const Serve serve_;
+  std::map<std::uint64_t, Asked> asked_;  // by a number that is drawn: an answer may be for the life before
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::server::spaces
