@@ -487,6 +487,7 @@ class Node {
     set_back_->Tick(now);
     relocation_->Tick();
     spaces_->fleet().Tick();
+    spaces_->backups().Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->Keep();

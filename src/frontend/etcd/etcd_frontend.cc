@@ -175,10 +175,11 @@ void AddLocks(MethodTable* table) {
 
 // What the node answers itself, as it is named behind kOwnPackage.
 constexpr std::string_view kOwnPackage = "quorate.v1.";
-constexpr std::string_view kNodeMethods[] = {"quorate.v1.Spaces/Create",    "quorate.v1.Spaces/Update",
-                                             "quorate.v1.Spaces/Delete",    "quorate.v1.Spaces/Move",
-                                             "quorate.v1.Spaces/SetPolicy", "quorate.v1.Spaces/Describe",
-                                             "quorate.v1.Spaces/List",      "quorate.v1.Spaces/Balance"};
+constexpr std::string_view kNodeMethods[] = {
+    "quorate.v1.Spaces/Create",   "quorate.v1.Spaces/Update",    "quorate.v1.Spaces/Delete",
+    "quorate.v1.Spaces/Move",     "quorate.v1.Spaces/SetPolicy", "quorate.v1.Spaces/Describe",
+    "quorate.v1.Spaces/List",     "quorate.v1.Spaces/Balance",   "quorate.v1.Backups/Pin",
+    "quorate.v1.Backups/Deleted", "quorate.v1.Backups/Read",     "quorate.v1.Backups/Plant"};
 
 template <std::size_t kPlace = 0>
 void AddNodeMethods(MethodTable* table) {
@@ -291,8 +292,9 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::OpenAsServer(std::string_view pa
 }
 
 bool EtcdFrontend::HasService(std::string_view service) const {
-  constexpr std::array<std::string_view, 10> kOthers = {"quoratepb.Cluster",
+  constexpr std::array<std::string_view, 11> kOthers = {"quoratepb.Cluster",
                                                         "quorate.v1.Spaces",
+                                                        "quorate.v1.Backups",
                                                         "quorate.v1.Locks",
                                                         "quorate.v1.Transactions",
                                                         "quorate.v1.Znodes",

@@ -11,13 +11,14 @@ namespace {
 constexpr std::uint64_t kSpacesCacheShare = 4;
 constexpr std::uint64_t kSpacesBacklogShare = 8;
 
-fleet::FleetOptions FleetOptionsOf(const FleetNode::Parts& parts, const host::HostOptions& like,
+fleet::FleetOptions FleetOptionsOf(FleetNode* node, const FleetNode::Parts& parts, const host::HostOptions& like,
                                    host::OpenEtcdFile open_etcd_file) {
   fleet::FleetOptions options = fleet::OptionsForSpaces(like);
   options.machine.answer_bytes_max = parts.first_group.machine().answer_bytes_max();
   options.cache_bytes = parts.config.memory_bytes / kSpacesCacheShare;
   options.backlog_bytes = parts.config.memory_bytes / kSpacesBacklogShare;
   options.open_etcd_file = std::move(open_etcd_file);
+  options.keep_last = [node](fleet::Copy& copy, fleet::Done done) { node->backups().KeepLast(copy, std::move(done)); };
   return options;
 }
 
@@ -25,7 +26,7 @@ fleet::FleetOptions FleetOptionsOf(const FleetNode::Parts& parts, const host::Ho
 
 FleetNode::FleetNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file)
     : parts_(parts),
-      fleet_(FleetOptionsOf(parts, like, std::move(open_etcd_file)), parts.node, parts.store, parts.random,
+      fleet_(FleetOptionsOf(this, parts, like, std::move(open_etcd_file)), parts.node, parts.store, parts.random,
              parts.first_group) {}
 
 Status FleetNode::Open() {

@@ -7,6 +7,7 @@
 #include "fleet/remote/backends.h"
 #include "fleet/txn/transactions.h"
 #include "server/config/config.h"
+#include "server/spaces/backup/backups.h"
 #include "server/spaces/overview.h"
 #include "server/spaces/service.h"
 
@@ -28,6 +29,7 @@ class FleetNode {
   fleet::Fleet& fleet() { return fleet_; }
   fleet::Backends& backends() { return backends_; }
   fleet::Transactions& transactions() { return transactions_; }
+  Backups& backups() { return *backups_; }
   Overview& overview() { return overview_; }
 
  private:
@@ -37,6 +39,7 @@ class FleetNode {
   fleet::Transactions transactions_{fleet_, backends_};
   Overview overview_{fleet_};
   Service service_{parts_.config, fleet_};
+  const std::unique_ptr<Backups> backups_ = Backups::Make(fleet_, service_, transactions_);
 };
 
 }  // namespace quorate::server::spaces

@@ -105,7 +105,7 @@ void AddOperations(Rules* rules) {
 }  // namespace
 
 Rule RuleOf(std::string_view path) {
-  if (path.starts_with("/quorate.v1.Spaces/")) return Rule::kAdmin;
+  if (path.starts_with("/quorate.v1.Spaces/") || path.starts_with("/quorate.v1.Backups/")) return Rule::kAdmin;
   static const Rules& rules = *[] {
     auto* all = new Rules();
     AddKeyspace(all);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "frontend/etcd/services.h"
+#include "quorate/backups.pb.h"
 #include "quorate/spaces.pb.h"
 
 namespace quorate::frontend::etcd {
@@ -11,6 +12,7 @@ namespace {
 
 // The gateway finds their descriptors only if something links them.
 [[gnu::used]] const void* const kSpacesDescriptors = &descriptor_table_quorate_2fspaces_2eproto;
+[[gnu::used]] const void* const kBackupsDescriptors = &descriptor_table_quorate_2fbackups_2eproto;
 
 }  // namespace
 
