@@ -51,6 +51,8 @@
 #include "server/process/service_manager.h"
 #include "server/reactors/reactors.h"
 #include "server/spaces/across_service.h"
+#include "server/spaces/doors/doors.h"
+#include "server/spaces/doors/entrances.h"
 #include "server/spaces/fleet_node.h"
 #include "server/status/leader_report.h"
 #include "server/zookeeper/ensemble/first_start.h"
@@ -126,6 +128,8 @@ class Node {
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
     if (!tls.ok()) return tls.status();
     RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_, *tls));
+    if (!etcd_) etcd_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
+    client_tls_ = *tls;
     limits.max_connections = descriptors_.admin_connections;
     std::vector<ClientAddress> admin;
     if (config_.listen_admin.port != 0) admin.push_back({config_.listen_admin});
@@ -164,7 +168,7 @@ class Node {
     reactors_->Stop();
     if (!failure_.ok()) return failure_;
     LogInfo("stopping");
-    if (etcd_) etcd_->Close();
+    etcd_->Close();
     if (admin_listener_) admin_listener_->Close();
     if (probe_listener_) probe_listener_->Close();
     zookeeper_.reset();
@@ -421,6 +425,7 @@ class Node {
     OpenFronts();
     RETURN_IF_ERROR(OpenZooKeeper());
     RETURN_IF_ERROR(OpenConsul());
+    RETURN_IF_ERROR(entrances_->Open());
     spaces_->fleet().site().router.Start(pulse_->listener());
     if (config_.databases.empty()) return Status::Ok();
     drivers_.emplace(*frontend_, reactor_);
@@ -462,7 +467,11 @@ class Node {
     around.knows_level = [this](ReplicaId member) { return LevelOf(member); };
     around.prepare_to_grow = [this] { return ListenToPeers(); };
     around.let_leave = [this](ReplicaId member) { return spaces_->fleet().admin().LetLeave(member); };
-    around.troubles = [this] { return set_back_->Troubles(); };
+    around.troubles = [this] {
+      std::vector<std::string> all = set_back_->Troubles();
+      std::ranges::move(entrances_->Troubles(), std::back_inserter(all));
+      return all;
+    };
     around.on_applied = [this] {
       reactors_->Publish();
       peer_table_->OnApplied();
@@ -487,6 +496,7 @@ class Node {
     set_back_->Tick(now);
     relocation_->Tick();
     spaces_->fleet().Tick();
+    entrances_->Tick();
     spaces_->backups().Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
@@ -510,23 +520,28 @@ class Node {
     across_.emplace(spaces_->fleet(), spaces_->backends(), spaces_->transactions(), frontend_options);
     metered_.emplace(host_->backend(), clock_, meter_);
     frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
-    reactors_.emplace(*metered_, executor_, etcd_.get());
+    entrances_ =
+        spaces::Entrances::Make({config_, spaces_->fleet(), spaces_->backends(), reactor_, *etcd_, client_tls_});
+    doors_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
+                   entrances_->lobby(), nullptr);
+    const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
+    reactors_.emplace(*metered_, executor_, has_port ? etcd_.get() : nullptr);
     host_->backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
     recovery_.emplace(RecoveryReport::From(machine()));
     TakePulse();
     admin_ = std::make_unique<Admin>(Sources(),
                                      StatusSources{config_, host_->backend(), meter_, *pulse_, *recovery_,
                                                    spaces_->overview(), clock_.MonotonicNs()},
-                                     *frontend_);
+                                     *doors_);
     frontend_->ServeMetrics(
         [this] { return RenderMetrics(Sources()) + spaces_->overview().Metrics(!machine().auth().enabled()); });
     const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
-    fronts_.etcd.Become(frontend_.get(), *frontend_, count);
+    fronts_.etcd.Become(&*doors_, *doors_, count);
     fronts_.admin.Become(nullptr, *admin_, count);
     probes_.emplace(*frontend_);
     fronts_.probes.Become(nullptr, *probes_, count);
-    reactors_->Start(edges_, fronts_.etcd, frontend_options);
-    if (etcd_) etcd_->Accept();
+    reactors_->Start(edges_, fronts_.etcd, entrances_->lobby(), frontend_options);
+    etcd_->Accept();
   }
 
   // Of those for clients. Each of its clients has a connection of its own, and who opens the port has it for them.
@@ -580,7 +595,10 @@ class Node {
             *across_,
             *reactors_,
             [this] { return pulse_->Own(); },
-            [this] { return (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : ""); }};
+            [this] {
+              return (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
+                     entrances_->Metrics();
+            }};
   }
 
   // Who the others are, and how they are.
@@ -669,6 +687,9 @@ class Node {
   std::optional<MeteredBackend> metered_;  // what the frontend sees of the host's backend
   std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
+  std::shared_ptr<env::TlsContext> client_tls_;
+  std::unique_ptr<spaces::Entrances> entrances_;
+  std::optional<spaces::Doors> doors_;
   std::optional<RecoveryReport> recovery_;
   std::optional<health::Pulse> pulse_;
   std::optional<EarlyPort> early_port_;

@@ -18,7 +18,8 @@ bool IsOneOf(const Variant& one) {
 
 // Null: it is a space's own matter.
 const char* WhyNotThroughASpace(const coord::CommandBody& body) {
-  if (IsOneOf<coord::AddMember, coord::RemoveMember, coord::UpdateMember, coord::PromoteMember, coord::ReplaceMember>(body)) {
+  if (IsOneOf<coord::AddMember, coord::RemoveMember, coord::UpdateMember, coord::PromoteMember, coord::ReplaceMember>(
+          body)) {
     return "quorate: members are not changed through a space: the fleet places its copies (quorate space update)";
   }
   if (!IsOneOf<coord::RaiseFeatureLevel>(body)) return nullptr;
@@ -162,10 +163,11 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
                   done(AnswerIn(status, in, query.index()));
                 }});
   } else if (!serializable) {
-    ReadBarrier(context, [this, context, query = std::move(query), done = std::move(done)](const Status& passed) mutable {
-      if (!passed.ok()) return done(Result<coord::Answer>(passed));
-      ReadIfSmall(std::move(context), true, std::move(query), std::move(done));
-    });
+    ReadBarrier(context,
+                [this, context, query = std::move(query), done = std::move(done)](const Status& passed) mutable {
+                  if (!passed.ok()) return done(Result<coord::Answer>(passed));
+                  ReadIfSmall(std::move(context), true, std::move(query), std::move(done));
+                });
   } else if (const std::uint64_t bytes = edge::Scale(query).Weigh(*here, context); bytes > edge::kSmallAnswerBytes) {
     done(edge::NotSmall<coord::Query>{std::move(query), bytes});
   } else {
@@ -193,7 +195,8 @@ void SpaceBackend::Await(const coord::RequestContext& context, const coord::Quer
 void SpaceBackend::Stop(const coord::StopAwaiting& stop) {
   const auto wait = waits_.extract({stop.ticket, stop.listener});
   if (!wait) return;
-  const ReplicaId at = calls_.End(wait.mapped(), {StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"});
+  const ReplicaId at =
+      calls_.End(wait.mapped(), {StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"});
   if (at) route_.Send(at, Encode(Say::kDrop, wait.mapped()));
 }
 

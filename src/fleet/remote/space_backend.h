@@ -32,7 +32,8 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
     return watches_.Add(context, std::move(request), sink, std::move(created));
   }
   void CancelWatch(coord::WatchHandle watch) override { watches_.Cancel(watch); }
-  void AskProgress(std::vector<coord::WatchHandle> watches, std::function<void(std::optional<Revision>)> done) override {
+  void AskProgress(std::vector<coord::WatchHandle> watches,
+                   std::function<void(std::optional<Revision>)> done) override {
     watches_.AskProgress(watches, std::move(done));
   }
   void ResumeWatches() override;

@@ -1,8 +1,9 @@
 // Wire: one message between a space's backend and a desk, as it is written or read. One function for each type, Pass,
 // does both, so the two cannot disagree.
 //
-// Plain values, no thread rule. Reading is total: what Get accepts, a backend or a frontend can take. Nodes of different
-// builds exchange these bytes (docs/disk-format.md): a type's form never changes, and variants grow at their end.
+// Plain values, no thread rule. Reading is total: what Get accepts, a backend or a frontend can take. Nodes of
+// different builds exchange these bytes (docs/disk-format.md): a type's form never changes, and variants grow at their
+// end.
 #pragma once
 
 #include <cstdint>

@@ -61,12 +61,17 @@ class OpenPort final : public Port {
   }
 
   Status ListenForDns(const std::vector<HostPort>& addresses, std::size_t connections) {
-    if (!addresses.empty()) dns_.emplace(around_, api_.options(), api_.authority(), around_.config.consul->dns);
     for (const HostPort& address : addresses) {
-      const Status bound = dns_->Listen(address, connections / addresses.size() + 1);
+      const Status bound = Dns().Listen(address, connections / addresses.size() + 1);
       if (!bound.ok()) return {bound.code(), "--listen-dns: " + bound.message()};
     }
     return {};
+  }
+
+  void Serve(std::unique_ptr<net::Stream> stream) override { listener_.Serve(std::move(stream)); }
+  void ServeDns(std::unique_ptr<net::Stream> stream) override { Dns().Serve(std::move(stream), around_.descriptors); }
+  std::string AnswerDatagram(std::string_view question, const net::IpAddress& from) override {
+    return Dns().AnswerDatagram(question, from);
   }
 
   std::string Metrics() const override {
@@ -87,11 +92,16 @@ class OpenPort final : public Port {
   }
 
  private:
+  DnsPort& Dns() {
+    if (!dns_) dns_.emplace(around_, api_.options(), api_.authority(), around_.config.consul->dns);
+    return *dns_;
+  }
+
   std::vector<frontend::consul::Member> Members() const {
     std::set<ReplicaId> alive = around_.linked();
     alive.insert(around_.backend.cluster().self);
     std::vector<frontend::consul::Member> members;
-    for (const coord::MemberInfo& member : around_.host.backend().members()) {
+    for (const coord::MemberInfo& member : around_.members ? around_.members() : around_.host.backend().members()) {
       const Result<HostPort> peer = ParseAddress(member.peer_urls.empty() ? "" : member.peer_urls[0]);
       const HostPort at = peer.ok() ? *peer : HostPort{member.name};
       members.push_back({member.id, member.name, at.host, at.port, !member.learner, alive.contains(member.id)});

@@ -15,7 +15,9 @@
 #include "coord/backend.h"
 #include "env/random.h"
 #include "host/group_host.h"
+#include "net/ip_address.h"
 #include "net/reactor.h"
+#include "net/stream.h"
 #include "server/config/config.h"
 
 namespace quorate::server::consul {
@@ -30,8 +32,9 @@ class Port {
     env::Executor& executor;
     const env::Clock& clock;
     env::Random& random;
-    std::size_t descriptors = 0;                  // for connections
-    std::function<std::set<ReplicaId>()> linked;  // by their ids in that group
+    std::size_t descriptors = 0;                                        // for connections
+    std::function<std::set<ReplicaId>()> linked;                        // by their ids in that group
+    std::function<std::vector<coord::MemberInfo>()> members = nullptr;  // of a space, which has no table of them
   };
 
   static bool IsWanted(const ServeConfig& config);
@@ -41,6 +44,11 @@ class Port {
   static Result<std::unique_ptr<Port>> Open(const Surroundings& around, const std::vector<ClientAddress>& http,
                                             const std::vector<HostPort>& dns);
   virtual ~Port() = default;
+
+  // What was received elsewhere. An empty answer is not sent.
+  virtual void Serve(std::unique_ptr<net::Stream> stream) = 0;
+  virtual void ServeDns(std::unique_ptr<net::Stream> stream) = 0;
+  virtual std::string AnswerDatagram(std::string_view question, const net::IpAddress& from) = 0;
 
   virtual std::string Metrics() const = 0;  // in Prometheus's format
 };

@@ -16,14 +16,16 @@ frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, edge::Sho
 
 }  // namespace
 
-Edge::Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, frontend::etcd::Options options)
+Edge::Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, spaces::Lobby& lobby,
+           const frontend::etcd::Options& options)
     : at_home_(at_home),
       // The frontend outlives the listener, and cancels its own watches when it ends.
       backend_(home, executor_,
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
                 [this](bool held) { reactor_.HoldReading(held); }}),
-      frontend_(backend_, executor_, random_, WithShortcuts(std::move(options), backend_)),
-      listener_(reactor_, port.limits(), &frontend_, this) {
+      frontend_(backend_, executor_, random_, WithShortcuts(options, backend_)),
+      doors_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, lobby, &backend_.crossing()),
+      listener_(reactor_, port.limits(), &doors_, this) {
   port.ShareWith(listener_);
 }
 
@@ -60,7 +62,7 @@ void Edge::Handle(const net::HttpRequest& request, std::function<void(net::HttpR
 }
 
 std::unique_ptr<net::HttpHandler> Edge::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
-  return frontend_.OpenHttp(request, exchange);
+  return doors_.OpenHttp(request, exchange);
 }
 
 std::optional<net::HttpHeaders> Edge::AcceptWebSocket(const net::HttpRequest& request) {

@@ -16,13 +16,15 @@
 #include "env/posix/os_random.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "net/listener.h"
+#include "server/spaces/doors/doors.h"
 
 namespace quorate::server {
 
 class Edge final : private net::HttpService {
  public:
   // `port` accepts for it, and `at_home` is what that answers with.
-  Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, frontend::etcd::Options options);
+  Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, spaces::Lobby& lobby,
+       const frontend::etcd::Options& options);
 
   std::thread::native_handle_type Start(const std::string& name);
   // What home has answered goes to the sockets, the connections are closed, the thread ends. Waits for that.
@@ -44,6 +46,7 @@ class Edge final : private net::HttpService {
   edge::EdgeBackend backend_;
   edge::Trips<net::HttpRequest, net::HttpResponse> pages_{backend_.crossing()};
   frontend::etcd::EtcdFrontend frontend_;
+  spaces::Doors doors_;
   net::Listener listener_;
   std::thread thread_;
 };

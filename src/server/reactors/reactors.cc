@@ -40,9 +40,10 @@ void Reactors::AddThread(std::string name, pthread_t thread) {
 }
 
 // Listeners of one port know each other: all are there before the first runs, and until the last has ended.
-void Reactors::Start(std::size_t edges, net::HttpService& at_home, const frontend::etcd::Options& options) {
+void Reactors::Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby& lobby,
+                     const frontend::etcd::Options& options) {
   if (port_ == nullptr) return;
-  while (edges_.size() < edges) edges_.push_back(std::make_unique<Edge>(home_, *port_, at_home, options));
+  while (edges_.size() < edges) edges_.push_back(std::make_unique<Edge>(home_, *port_, at_home, lobby, options));
   for (const auto& edge : edges_) {
     const std::string name = std::string("edge-").append(std::to_string(threads_.size()));
     AddThread(name, edge->Start(name));

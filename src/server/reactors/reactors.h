@@ -19,6 +19,9 @@
 namespace quorate::server {
 
 class Edge;
+namespace spaces {
+class Lobby;
+}
 
 class Reactors {
  public:
@@ -35,7 +38,8 @@ class Reactors {
   ~Reactors();
 
   // Before the port accepts. `at_home` is what it answers with.
-  void Start(std::size_t edges, net::HttpService& at_home, const frontend::etcd::Options& options);
+  void Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby& lobby,
+             const frontend::etcd::Options& options);
   void Stop();  // while the group is there
   // The group may have changed (edge/home.h).
   void Publish() {

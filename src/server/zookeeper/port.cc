@@ -32,6 +32,12 @@ class OpenPort final : public Port {
     for (const auto& acceptor : acceptors_) acceptor->Close();
   }
 
+  void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) override {
+    const auto client = std::make_shared<Socket>(around_.reactor, std::move(stream));
+    client->Serve(service_);
+    if (!subject.empty()) client->TakeSubject(subject);
+  }
+  std::size_t connections() const override { return service_.connections().size(); }
   std::string Metrics() const override { return PrometheusText(facts_); }
   void NoteJoiner(const env::HostPort& peer) override { reconfig_.NoteJoiner(peer); }
 

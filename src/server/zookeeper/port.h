@@ -14,6 +14,7 @@
 #include "env/random.h"
 #include "host/group_host.h"
 #include "net/reactor.h"
+#include "net/stream.h"
 #include "server/config/config.h"
 
 namespace quorate::server::zookeeper {
@@ -36,6 +37,9 @@ class Port {
   static Result<std::unique_ptr<Port>> Open(const Surroundings& around);
   virtual ~Port() = default;
 
+  // A connection that was accepted elsewhere. `subject`: of the certificate that it has shown there, if any.
+  virtual void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) = 0;
+  virtual std::size_t connections() const = 0;
   virtual std::string Metrics() const = 0;                 // in Prometheus's format, under ZooKeeper's names
   virtual void NoteJoiner(const env::HostPort& peer) = 0;  // somebody there asks to become a member
 };

@@ -42,8 +42,12 @@ void Socket::RequireTls(env::TlsContext& context) {
 
 void Socket::TakeCertificate() {
   const X509* const shown = std::exchange(unnamed_, nullptr)->certificate();
-  if (shown == nullptr || connection_->closed()) return;
-  if (!connection_->identity().Add({"x509", JavaSubject(shown)})) connection_->Close("its subject is too long");
+  if (shown != nullptr) TakeSubject(JavaSubject(shown));
+}
+
+void Socket::TakeSubject(const std::string& subject) {
+  if (connection_ == nullptr || connection_->closed()) return;
+  if (!connection_->identity().Add({"x509", subject})) connection_->Close("its subject is too long");
 }
 
 void Socket::Serve(frontend::zookeeper::Service& service) {

@@ -13,8 +13,8 @@ namespace quorate::server::consul {
 
 class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(net::Reactor& reactor, frontend::dns::Responder& responder)
-      : responder_(responder), socket_(reactor.context()) {}
+  Impl(net::Reactor& reactor, frontend::dns::Responder* responder, Ask ask)
+      : responder_(responder), ask_(std::move(ask)), socket_(reactor.context()) {}
 
   Status Listen(const env::HostPort& address) {
     boost::system::error_code error;
@@ -38,6 +38,7 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
   using Udp = boost::asio::ip::udp;
   static constexpr std::size_t kBatch = 32;
   static constexpr int kSocketBytes = 1 << 20;
+  static constexpr int kRepliesHeldMax = 1000;
   static constexpr std::uint64_t kBatchNsMax = 50'000'000;
 
   struct Slot {
@@ -74,13 +75,26 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
     for (int i = 0; i < received; ++i) {
       Slot& slot = slots_[i];
       const auto from = net::IpAddress::OfSocket(*static_cast<const sockaddr*>(messages_[i].msg_hdr.msg_name));
-      responder_.AnswerDatagram({slot.question, messages_[i].msg_len}, from, now_ns, &slot.answer);
+      const std::string_view question(slot.question, messages_[i].msg_len);
+      if (responder_ != nullptr) responder_->AnswerDatagram(question, from, now_ns, &slot.answer);
       slot.bytes = {slot.answer.data(), slot.answer.size()};
       ForgetInterface(messages_[i].msg_hdr);
+      if (ask_ && held_.use_count() <= kRepliesHeldMax) ask_(question, from, ReplyTo(slot, messages_[i].msg_hdr));
       if (!slot.answer.empty()) messages_[answered++] = messages_[i];
       if (net::Reactor::CoarseNowNs() - now_ns > kBatchNsMax) break;
     }
     return answered;
+  }
+
+  Reply ReplyTo(Slot slot, msghdr message) {
+    return [weak = weak_from_this(), held = held_, slot = std::move(slot), message](std::string_view answer) mutable {
+      const auto self = weak.lock();
+      if (self == nullptr || answer.empty()) return;
+      slot.answer = answer;
+      slot.bytes = {slot.answer.data(), slot.answer.size()};
+      message = {&slot.from, message.msg_namelen, &slot.bytes, 1, slot.asked, message.msg_controllen, 0};
+      ::sendmsg(self->socket_.native_handle(), &message, MSG_DONTWAIT);
+    };
   }
 
   // The way back need not be the way in.
@@ -99,14 +113,19 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
     }
   }
 
-  frontend::dns::Responder& responder_;
+  frontend::dns::Responder* const responder_;  // or
+  const Ask ask_;
+  const std::shared_ptr<const bool> held_ = std::make_shared<const bool>(true);
   Udp::socket socket_;
   std::array<Slot, kBatch> slots_{};
   std::array<mmsghdr, kBatch> messages_{};
 };
 
 Datagrams::Datagrams(net::Reactor& reactor, frontend::dns::Responder& responder)
-    : impl_(std::make_shared<Impl>(reactor, responder)) {}
+    : impl_(std::make_shared<Impl>(reactor, &responder, nullptr)) {}
+
+Datagrams::Datagrams(net::Reactor& reactor, Ask ask)
+    : impl_(std::make_shared<Impl>(reactor, nullptr, std::move(ask))) {}
 
 Datagrams::~Datagrams() = default;
 

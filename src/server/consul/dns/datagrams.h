@@ -6,6 +6,7 @@
 //  3. Nothing is queued here. What the socket does not take is lost, as it might be on the way.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "base/result.h"
@@ -18,6 +19,10 @@ namespace quorate::server::consul {
 class Datagrams {
  public:
   Datagrams(net::Reactor& reactor, frontend::dns::Responder& responder);
+  // For who answers later, or never. While a thousand replies are held, questions are dropped.
+  using Reply = std::function<void(std::string_view answer)>;
+  using Ask = std::function<void(std::string_view question, const net::IpAddress& from, Reply reply)>;
+  Datagrams(net::Reactor& reactor, Ask ask);
   Datagrams(const Datagrams&) = delete;
   Datagrams& operator=(const Datagrams&) = delete;
   ~Datagrams();

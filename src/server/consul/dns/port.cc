@@ -17,6 +17,19 @@ Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
   return datagrams_.emplace_back(reactor_, responder_).Listen(address);
 }
 
+void DnsPort::Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max) {
+  if (streams_.empty()) streams_.emplace_back(reactor_, responder_, connections_max);
+  const Result<HostPort> peer = env::ParseHostPort(stream->peer());
+  const std::optional<net::IpAddress> from = net::IpAddress::Parse(peer.ok() ? peer->host : "");
+  if (from) streams_.front().Serve(std::move(stream), *from);
+}
+
+std::string DnsPort::AnswerDatagram(std::string_view question, const net::IpAddress& from) {
+  std::string answer;
+  responder_.AnswerDatagram(question, from, net::Reactor::CoarseNowNs(), &answer);
+  return answer;
+}
+
 std::string DnsPort::Metrics() const {
   using enum frontend::dns::Code;
   auto [answers, truncated, limited] = responder_.counters();

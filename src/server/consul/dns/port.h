@@ -20,6 +20,8 @@ class DnsPort {
           frontend::consul::Authority& authority, const frontend::dns::Settings& settings);
 
   Status Listen(HostPort address, std::size_t connections_max);  // one more with each call
+  void Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max);
+  std::string AnswerDatagram(std::string_view question, const net::IpAddress& from);
   std::string Metrics() const;
 
  private:

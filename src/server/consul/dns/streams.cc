@@ -11,19 +11,19 @@ class Streams::Connection final : public net::StreamEvents,
                                   public std::enable_shared_from_this<Connection>,
                                   private net::Timer {
  public:
-  Connection(Streams& all, net::Acceptor::Protocol::socket socket, const net::IpAddress& from)
-      : all_(all), stream_(all.reactor_, std::move(socket)), from_(from) {}
+  Connection(Streams& all, std::unique_ptr<net::Stream> stream, const net::IpAddress& from)
+      : all_(all), stream_(std::move(stream)), from_(from) {}
 
   void Serve() {
     place_ = all_.connections_.insert(all_.connections_.end(), shared_from_this());
     NoteUse();
-    stream_.WaitReadable(shared_from_this());
+    stream_->WaitReadable(shared_from_this());
   }
 
   void Close() {
     const auto self = shared_from_this();
     Disarm();
-    stream_.Close();
+    stream_->Close();
     all_.connections_.erase(place_);
   }
 
@@ -35,7 +35,7 @@ class Streams::Connection final : public net::StreamEvents,
 
   void OnReadable() override {
     const std::span<char> buffer = all_.reactor_.read_buffer().first(kReadAtOnce);
-    const net::IoResult got = stream_.Read(buffer);
+    const net::IoResult got = stream_->Read(buffer);
     if (got.state == net::IoResult::State::kClosed) return Close();
     input_.append(buffer.data(), got.bytes);
     OnWritable();
@@ -44,11 +44,11 @@ class Streams::Connection final : public net::StreamEvents,
   // One answer at a time, so that others have their turns.
   void OnWritable() override {
     if (output_.empty() && has_question() && !Answer()) return Close();
-    const net::IoResult put = stream_.Write(output_);
+    const net::IoResult put = stream_->Write(output_);
     if (put.state == net::IoResult::State::kClosed) return Close();
     output_.erase(0, put.bytes);
-    if (output_.empty() && !has_question()) return stream_.WaitReadable(shared_from_this());
-    stream_.WaitWritable(shared_from_this());
+    if (output_.empty() && !has_question()) return stream_->WaitReadable(shared_from_this());
+    stream_->WaitWritable(shared_from_this());
   }
 
   bool has_question() const {
@@ -72,22 +72,25 @@ class Streams::Connection final : public net::StreamEvents,
   }
 
   Streams& all_;
-  net::TcpStream stream_;
+  const std::unique_ptr<net::Stream> stream_;
   const net::IpAddress from_;
   std::list<std::shared_ptr<Connection>>::iterator place_;
   std::string input_, output_;
 };
 
 Streams::Streams(net::Reactor& reactor, frontend::dns::Responder& responder, std::size_t connections_max)
-    : reactor_(reactor), responder_(responder) {
-  const auto take = [this, connections_max](net::Acceptor::Protocol::socket socket) {
+    : reactor_(reactor), responder_(responder), connections_max_(connections_max) {
+  const auto take = [this](net::Acceptor::Protocol::socket socket) {
     boost::system::error_code gone;
     const auto from = net::IpAddress::OfSocket(*socket.remote_endpoint(gone).data());
-    if (gone) return;
-    std::make_shared<Connection>(*this, std::move(socket), from)->Serve();
-    if (connections_.size() > connections_max) connections_.front()->Close();
+    if (!gone) Serve(std::make_unique<net::TcpStream>(reactor_, std::move(socket)), from);
   };
   acceptor_ = std::make_shared<net::Acceptor>(reactor.context(), take);
+}
+
+void Streams::Serve(std::unique_ptr<net::Stream> stream, const net::IpAddress& from) {
+  std::make_shared<Connection>(*this, std::move(stream), from)->Serve();
+  if (connections_.size() > connections_max_) connections_.front()->Close();
 }
 
 Streams::~Streams() {

@@ -14,6 +14,7 @@
 #include "env/posix/host_port.h"
 #include "frontend/dns/responder.h"
 #include "net/reactor.h"
+#include "net/stream.h"
 
 namespace quorate::net {
 class Acceptor;
@@ -29,12 +30,14 @@ class Streams {
   ~Streams();
 
   Result<std::uint16_t> Listen(const env::HostPort& address);  // once; the port
+  void Serve(std::unique_ptr<net::Stream> stream, const net::IpAddress& from);
 
  private:
   class Connection;
 
   net::Reactor& reactor_;
   frontend::dns::Responder& responder_;
+  const std::size_t connections_max_;
   std::shared_ptr<net::Acceptor> acceptor_;
   std::list<std::shared_ptr<Connection>> connections_;  // the longest idle first
 };

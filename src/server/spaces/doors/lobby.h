@@ -1,0 +1,54 @@
+// Lobby: where all doors of a node turn a name into a space, and what they share of it.
+//
+// Owned by Entrances. Thread rule: the home thread; an edge reads a Lease, and lets go of it at home.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "edge/home.h"
+
+namespace quorate::fleet {
+class Backends;
+struct Site;
+}  // namespace quorate::fleet
+
+namespace quorate::server::spaces {
+
+class Lobby {
+ public:
+  struct Lease {
+    Lease(GroupId id, std::shared_ptr<coord::Backend> found, env::Executor& executor)
+        : group(id), backend(std::move(found)), home(*backend, executor) {}
+
+    const GroupId group;
+    const std::shared_ptr<coord::Backend> backend;
+    edge::Home home;
+    std::atomic<bool> deleted = false;
+    std::uint64_t entered_ns = 0;
+  };
+  using Entered = Result<std::shared_ptr<Lease>>;
+
+  Lobby(fleet::Site& site, fleet::Backends& backends, std::vector<std::string> domains)
+      : site_(site), backends_(backends), domains_(std::move(domains)) {}
+
+  // Once a copy has said who leads, or none could be reached in time; often from inside. REQUIRES another name than
+  // default.
+  void Enter(const std::string& name, std::function<void(Entered)> done);
+  void Publish(GroupId group);
+  void Look();  // at the table, and at who is still needed
+  std::size_t size() const { return leases_.size(); }
+  const std::vector<std::string>& domains() const { return domains_; }  // --space-domain; any thread
+
+ private:
+  fleet::Site& site_;
+  fleet::Backends& backends_;
+  const std::vector<std::string> domains_;
+  std::map<GroupId, std::shared_ptr<Lease>> leases_;
+};
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,54 @@
+// Residents: ZooKeeper's and Consul's services over the copies of this node. They read a copy's state directly, so they
+// are where it is, and have no sockets of their own.
+//
+// Owned by Entrances. Thread rule: the home thread.
+// Invariant: a service lives only while its space's backend asks the copy here: a barrier that another copy had passed
+// would say nothing of this one. Its clients lose their connections when it ends, and keep their sessions.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "fleet/fleet.h"
+#include "fleet/remote/backends.h"
+#include "net/stream.h"
+#include "server/consul/port.h"
+#include "server/zookeeper/port.h"
+
+namespace quorate::server::spaces {
+
+class Residents {
+ public:
+  Residents(const ServeConfig& config, fleet::Fleet& fleet, fleet::Backends& backends, net::Reactor& reactor,
+            std::size_t connections_max);
+
+  // The stream is closed unless the space is served from here. `subject`: of the client's certificate.
+  void Serve(GroupId group, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> stream,
+             const std::string& subject);
+  consul::Port* Consul(GroupId group);  // null: it is not served from here
+  void Review(GroupId group);           // its route may have changed
+  void Look();                          // at the table, and at who is still needed
+
+ private:
+  struct Resident {
+    std::shared_ptr<coord::Backend> backend;
+    std::unique_ptr<zookeeper::Port> zookeeper = nullptr;
+    std::unique_ptr<consul::Port> consul = nullptr;
+  };
+
+  bool IsHere(GroupId group) const;
+  Resident* Open(GroupId group);
+  std::set<ReplicaId> Linked() const;
+  std::vector<coord::MemberInfo> Holders(GroupId group) const;
+
+  const ServeConfig config_;  // without what is default's alone
+  fleet::Fleet& fleet_;
+  fleet::Site& site_ = fleet_.site();
+  fleet::Backends& backends_;
+  net::Reactor& reactor_;
+  const std::size_t connections_max_;
+  std::map<GroupId, Resident> residents_;
+};
+
+}  // namespace quorate::server::spaces

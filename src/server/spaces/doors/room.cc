@@ -1,0 +1,142 @@
+#include "server/spaces/doors/room.h"
+
+#include <string>
+#include <utility>
+
+#include "coord/errors.h"
+#include "frontend/etcd/http/gateway_call.h"
+
+namespace quorate::server::spaces {
+
+// A call's handler, around that of the frontend.
+class Room::Visit final : public net::CallHandler {
+ public:
+  Visit(Room& room, net::ServerCall& call) : room_(&room), slot_(room.visits_.size()), call_(&call) {
+    room.visits_.push_back(this);
+  }
+  ~Visit() override { Leave(); }
+
+  bool Open(std::string_view path) {
+    if (room_->furnished()) {
+      inner_ = room_->frontend_->Open(path, *call_);
+      return inner_ != nullptr;
+    }
+    held_ = std::make_unique<Held>(Held{std::string(path)});
+    return true;
+  }
+  void GoOn() {
+    const std::unique_ptr<Held> held = std::move(held_);
+    if (call_ == nullptr || !Open(held->path)) return;
+    for (const std::string& message : held->messages) inner_->OnMessage(message);
+    if (held->half_closed) inner_->OnHalfClose();
+  }
+  void End(const Status& why) {
+    net::ServerCall* const call = call_;
+    OnDone();
+    Leave();
+    if (call != nullptr) call->Finish(why);
+  }
+  void Leave() {
+    inner_.reset();
+    held_.reset();
+    if (room_ == nullptr) return;
+    std::vector<Visit*>& all = std::exchange(room_, nullptr)->visits_;
+    all[slot_] = all.back();
+    all[slot_]->slot_ = slot_;
+    all.pop_back();
+  }
+
+  void OnMessage(std::string_view message) override {
+    if (inner_ != nullptr) return inner_->OnMessage(message);
+    if (held_ == nullptr) return;
+    room_->held_bytes_ += sizeof(std::string) + message.size();
+    if (room_->held_bytes_ > kHeldBytesMax) return End(coord::errors::TooManyRequests());
+    held_->messages.emplace_back(message);
+  }
+  void OnHalfClose() override {
+    if (inner_ != nullptr) return inner_->OnHalfClose();
+    if (held_ != nullptr) held_->half_closed = true;
+  }
+  void OnWritable() override {
+    if (inner_ != nullptr) inner_->OnWritable();
+  }
+  void OnDone() override {
+    if (std::exchange(call_, nullptr) != nullptr && inner_ != nullptr) inner_->OnDone();
+  }
+
+ private:
+  static constexpr std::size_t kHeldBytesMax = 64 << 20;  // of a room
+
+  struct Held {
+    std::string path;
+    std::vector<std::string> messages = {};
+    bool half_closed = false;
+  };
+
+  Room* room_;
+  std::size_t slot_;
+  net::ServerCall* call_;  // null once it is over
+  std::unique_ptr<Held> held_;
+  std::unique_ptr<net::CallHandler> inner_;
+};
+
+Room::~Room() {
+  while (!visits_.empty()) visits_.back()->Leave();
+}
+
+void Room::Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> lease) {
+  lease_ = std::move(lease);
+  coord::Backend* backend = lease_ == nullptr ? &like.backend : lease_->backend.get();
+  if (lease_ != nullptr) {
+    like.options.space = lease_->group;
+    like.options.node = &like.backend;
+    like.options.shortcuts = dynamic_cast<edge::Shortcuts*>(backend);
+  }
+  if (lease_ != nullptr && crossing_ != nullptr) {
+    across_ = std::make_shared<edge::EdgeBackend>(lease_->home, *like.options.shortcuts, like.executor, *crossing_);
+    backend = across_.get();
+    like.options.shortcuts = across_.get();
+  }
+  frontend_ =
+      std::make_unique<frontend::etcd::EtcdFrontend>(*backend, like.executor, like.random, std::move(like.options));
+  for (Visit* visit : visits_) visit->GoOn();
+  for (Page& page : std::exchange(waiting_pages_, {})) Handle(page.request, std::move(page.done));
+}
+
+void Room::Clear(const Status& why) {
+  while (!visits_.empty()) visits_.back()->End(why);
+  for (const Page& page : std::exchange(waiting_pages_, {})) page.done(frontend::etcd::ErrorResponse(why));
+}
+
+std::unique_ptr<net::CallHandler> Room::Open(std::string_view path, net::ServerCall& call) {
+  age_ = 0;
+  auto visit = std::make_unique<Visit>(*this, call);
+  return visit->Open(path) ? std::move(visit) : nullptr;
+}
+
+void Room::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+  age_ = 0;
+  if (!furnished()) return waiting_pages_.push_back({{request.method, request.target, {}}, std::move(done)});
+  ++pages_;
+  frontend_->Handle(request, [this, done = std::move(done)](net::HttpResponse response) {
+    --pages_;
+    done(std::move(response));
+  });
+}
+
+int Room::Age() {
+  return age_ = visits_.empty() && pages_ == 0 ? age_ + 1 : 0;
+}
+
+bool Room::Dismantle() {
+  frontend_.reset();
+  if (across_ == nullptr) return true;
+  if (!across_->idle()) return false;
+  // Behind all that is under way for it.
+  crossing_->ToHome([way = crossing_, parts = std::pair(std::move(lease_), std::move(across_))]() mutable {
+    way->ToEdge([way, parts = std::move(parts)]() mutable { way->ToHome([parts = std::move(parts)] {}); });
+  });
+  return true;
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,53 @@
+// Room: one space on one reactor: its etcd frontend, and the calls that are open in it. Those that come before the
+// lobby has answered wait here.
+//
+// Owned by Doors. Thread rule: that reactor's thread. It has no thread and no timer.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "edge/edge_backend.h"
+#include "frontend/etcd/etcd_frontend.h"
+#include "server/spaces/doors/lobby.h"
+
+namespace quorate::server::spaces {
+
+class Room {
+ public:
+  explicit Room(edge::Crossing* crossing) : crossing_(crossing) {}  // null at home
+  ~Room();
+
+  // One of the two. `like` is the wiring of default's frontend, with this space's name; no lease: it is default.
+  void Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> lease);
+  void Clear(const Status& why);  // all calls end so; also later
+
+  std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call);
+  void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done);
+
+  bool furnished() const { return frontend_ != nullptr; }
+  bool deleted() const { return lease_ != nullptr && lease_->deleted; }
+  int Age();         // for how many calls of this in a row nobody was in it
+  bool Dismantle();  // false: not yet
+
+ private:
+  class Visit;
+  struct Page {
+    net::HttpRequest request;
+    std::function<void(net::HttpResponse)> done;
+  };
+
+  edge::Crossing* const crossing_;
+  std::shared_ptr<Lobby::Lease> lease_;
+  std::shared_ptr<edge::EdgeBackend> across_;
+  std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
+  std::vector<Visit*> visits_;
+  std::vector<Page> waiting_pages_;
+  std::size_t pages_ = 0;       // that the frontend has yet to answer
+  std::size_t held_bytes_ = 0;  // that calls have said before it was furnished
+  int age_ = 0;
+};
+
+}  // namespace quorate::server::spaces

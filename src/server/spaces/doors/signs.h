@@ -1,0 +1,31 @@
+// Signs: the URLs at which each node leads to a space, for that one's member list. Clients take their endpoints from
+// there, so it is better to name none than one that leads to default.
+//
+// Owned by Entrances. Thread rule: the home thread. A sign is "URL=SPACE", or for a domain a URL with * for the space.
+// A node shows only those of ports that it has opened; one that was not heard since this one's start has none.
+#pragma once
+
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/config/config.h"
+
+namespace quorate::server::spaces {
+
+class Signs {
+ public:
+  explicit Signs(const ServeConfig& config) : config_(config) {}
+
+  bool Show(const std::vector<SpaceAddress>& open);  // whether that has changed own()
+  const std::vector<std::string>& own() { return of_nodes_[config_.self]; }
+  void Learn(ReplicaId node, std::vector<std::string> signs) { of_nodes_[node] = std::move(signs); }
+  std::vector<std::string> UrlsOf(const std::string& space, ReplicaId node) const;
+
+ private:
+  const ServeConfig& config_;
+  std::map<ReplicaId, std::vector<std::string>> of_nodes_;
+};
+
+}  // namespace quorate::server::spaces
