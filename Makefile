@@ -71,6 +71,7 @@ bench: build packages-peers packages-zookeeper
 	@bench/zookeeper.py
 	@bench/consul.py
 	@bench/dns.py
+	@bench/spaces.py
 	@bench/cores.py
 
 fuzz: packages-build packages-fuzz

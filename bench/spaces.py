@@ -1,0 +1,180 @@
+#!/usr/bin/env python3
+"""What spaces cost, idle and busy; writes that section of docs/PERFORMANCE.md.
+
+    bench/spaces.py [PART...] [--seconds S] [--rounds N] [--no-write]
+
+PARTs: idle busy etcds; none = all, in about three minutes.
+"""
+import argparse
+import base64
+import concurrent.futures
+import contextlib
+import datetime
+import http.client
+import importlib
+import json
+import pathlib
+import selectors
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+sys.dont_write_bytecode = True
+import slices  # noqa: E402
+
+servers: Any = importlib.import_module("servers")  # which has no types
+PUT = {"key": base64.b64encode(b"key").decode(), "value": base64.b64encode(b"value").decode()}
+Rows = Iterator[tuple[str, str, str, bool]]  # what, measured, target, met
+
+
+@contextlib.contextmanager
+def up(nodes: int, command: Callable[[Any, int], list[str]] = servers.quorate_command) -> Iterator[Any]:
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
+        with servers.Cluster("a server", nodes, pathlib.Path(directory) / "data", command) as cluster:
+            yield cluster
+
+
+def call(address: str, path: str, body: dict[str, Any], space: str = "default") -> Any:
+    """Until it is answered well."""
+    end = time.monotonic() + servers.PATIENCE_SECONDS
+    while time.monotonic() < end:
+        with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(address)) as connection:
+            connection.request("POST", "/v3/" + path, json.dumps(body), {"quorate-space": space})
+            if (answer := connection.getresponse()).status == 200:
+                return json.load(answer)
+        time.sleep(0.01)
+    sys.exit(f"spaces: {path} in {space} fails")
+
+
+def create(cluster: Any, count: int) -> list[str]:
+    names = [f"s{number}" for number in range(count)]
+    for name in names:
+        call(cluster.clients[0], "spaces/create", {"name": name, "copies": len(cluster.clients)})
+    for name in names:
+        call(cluster.clients[0], "kv/put", PUT, name)
+    return names
+
+
+def percent_of_a_core(processes: list[Any], seconds: int = 5) -> float:
+    def used_ns() -> int:
+        return sum(int(file.read_text().split()[0]) for one in processes for file in pathlib.Path(f"/proc/{one.pid}/task").glob("*/schedstat"))
+    before = used_ns()
+    time.sleep(seconds)
+    return (used_ns() - before) / seconds / 1e7
+
+
+def seconds_until_all_write(cluster: Any, names: list[str]) -> float:
+    """After the last node was killed. Each space has a connection, and asks again when it is refused."""
+    host, port = cluster.clients[0].split(":")
+    body = json.dumps(PUT)
+    with selectors.DefaultSelector() as waiting:
+        for name in names:
+            request = f"POST /v3/kv/put HTTP/1.1\r\nHost: q\r\nquorate-space: {name}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+            connection = socket.create_connection((host, int(port)))
+            waiting.register(connection, selectors.EVENT_READ, (connection, request.encode()))
+        began = time.monotonic()
+        cluster.processes[-1].kill()
+        for key in waiting.get_map().values():
+            key.data[0].sendall(key.data[1])
+        while waiting.get_map():
+            for key, _ in waiting.select():
+                if key.data[0].recv(65536).startswith(b"HTTP/1.1 200"):
+                    waiting.unregister(key.fileobj).data[0].close()
+                else:
+                    key.data[0].sendall(key.data[1])
+        return time.monotonic() - began
+
+
+def idle(_: argparse.Namespace) -> Rows:
+    settling = 12  # seconds until what served the first requests is given back
+    with up(3) as cluster:
+        bare, before_mib = percent_of_a_core(cluster.processes), cluster.resident_mib()
+        began = time.monotonic()
+        names = create(cluster, 1000)
+        took = time.monotonic() - began
+        yield "1,000 spaces on three nodes, created one by one and written to", f"{took:.1f} s", "a minute", took <= 60
+        time.sleep(settling)
+        cpu = percent_of_a_core(cluster.processes)
+        yield "idle: CPU of the three together", f"{cpu:.1f} % of a core ({bare:.1f} without spaces)", "2 %", cpu <= 2
+        kib = (cluster.resident_mib() - before_mib) * 1024 / len(names) / 3
+        yield "idle: memory of a space, on each node", f"{kib:.0f} KiB", "50 KiB", kib <= 50
+        took = seconds_until_all_write(cluster, names)
+        yield "a node is killed: until each has written again", f"{took:.2f} s", "2 s", took <= 2
+        time.sleep(settling)
+        cpu = percent_of_a_core(cluster.processes[:-1])
+        yield "idle, with that node dead", f"{cpu:.1f} % of a core", "4 %", cpu <= 4
+
+
+def load(cluster: Any, words: str) -> Any:
+    done = subprocess.run([servers.QUORATE, "bench", *words.split(), "--json", "--endpoints", ",".join(cluster.clients)],
+                          stdout=subprocess.PIPE, text=True, check=True)
+    return json.loads(done.stdout.splitlines()[-1])
+
+
+def busy(arguments: argparse.Namespace) -> Rows:
+    puts = f"put --conns 256 --keys 1000 --warmup 0.3 --seconds {arguments.seconds} --space s --spaces "
+    for title, nodes, reactors, target in (("one node", 1, 0, 0.9), ("three nodes", 3, 0, 0.7), ("one node, 8 x 12 %", 1, 6, 1.4)):
+        if reactors and not slices.available():
+            continue
+        with up(nodes, lambda of, i: [*servers.quorate_command(of, i), "--reactors", str(reactors)]) as cluster:
+            create(cluster, 100)
+            with slices.held(cluster.processes[0].pid, 8, 12) if reactors else contextlib.nullcontext():
+                rounds = [[load(cluster, puts + spaces)["ops_per_s"] for spaces in ("100", "1")] for _ in range(arguments.rounds)]
+        many, one = (statistics.median(column) for column in zip(*rounds))
+        yield f"puts/s of 100 spaces and of one, 256 connections, {title}", f"{many:,.0f} / {one:,.0f} = {many / one:.2f}", f"{target}", many >= target * one
+
+
+def footprint(clusters: list[Any], spaces: list[tuple[Any, str]]) -> tuple[float, float, float]:
+    """Of memory and disk in MiB, and the seconds from a start until each has answered a read."""
+    for cluster, space in spaces:
+        load(cluster, f"fill --keys 10000 --value-bytes 256 --conns 4 --space {space}")
+    time.sleep(5)
+    memory = sum(cluster.resident_mib() for cluster in clusters)
+    disk = sum(file.stat().st_blocks for cluster in clusters for file in cluster.directory.rglob("*")) / 2048
+    for cluster in clusters:
+        cluster.__exit__()
+    began = time.monotonic()
+    for cluster in clusters:
+        cluster.start(0)
+    with concurrent.futures.ThreadPoolExecutor(len(spaces)) as pool:
+        list(pool.map(lambda one: call(one[0].clients[0], "kv/range", {"key": PUT["key"]}, one[1]), spaces))
+    return memory, disk, time.monotonic() - began
+
+
+def etcds(_: argparse.Namespace) -> Rows:
+    name, etcd = servers.etcds()[-1]
+    with up(1) as cluster:
+        ours = footprint([cluster], [(cluster, space) for space in create(cluster, 10)])
+    with contextlib.ExitStack() as stack:
+        ten = [stack.enter_context(up(1, servers.etcd_command(etcd))) for _ in range(10)]
+        theirs = footprint(ten, [(one, "default") for one in ten])
+    for what, mine, other in zip(("memory, MiB", "disk, MiB", "start, s"), ours, theirs):
+        yield f"10 spaces and 10 times {name}, 10,000 keys each: {what}", f"{mine:.4g} / {other:.4g} = {mine / other:.2f}", "0.2", 5 * mine <= other
+
+
+def main() -> None:
+    parts = {part.__name__: part for part in (idle, busy, etcds)}
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(parts))
+    parser.add_argument("--seconds", type=float, default=1, help="of each round")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/ alone")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.parts) - set(parts):
+        parser.error(f"no part {unknown.pop()}: {' '.join(parts)}")
+    for part in arguments.parts or parts:
+        rows = [f"| {what} | {measured} | {target} | {'yes' if met else '**no**'} |" for what, measured, target, met in parts[part](arguments)]
+        text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/spaces.py {part}`. {servers.machine()}.\n\n"
+                + "\n".join(["| | measured | target | met |", "|---|---|---|---|", *rows]))
+        print(text, flush=True)
+        if not arguments.no_write:
+            servers.write_section(f"<!-- {part}: written by bench/spaces.py -->", f"<!-- end of {part} -->", text)
+
+
+if __name__ == "__main__":
+    main()
