@@ -61,7 +61,7 @@ bool CrowdsAZone(const coord::Space& space, const NodeFacts& from, const NodeFac
   });
 }
 
-void SpreadCopies(std::vector<Weighed>& all, const Nodes& nodes, std::vector<Move>* moves) {
+void SpreadCopies(std::vector<Weighed>& all, const Nodes& nodes, std::vector<PlannedMove>* moves) {
   Burdens burdens;
   for (const Weighed& one : all) {
     for (const ReplicaId copy : one.space.wanted) burdens[coord::SeatOf(copy)] += one.as_copy;
@@ -85,7 +85,7 @@ void SpreadCopies(std::vector<Weighed>& all, const Nodes& nodes, std::vector<Mov
   }
 }
 
-void SpreadLeaders(std::vector<Weighed>& all, const Nodes& nodes, std::vector<Move>* moves) {
+void SpreadLeaders(std::vector<Weighed>& all, const Nodes& nodes, std::vector<PlannedMove>* moves) {
   Burdens burdens;
   for (const Weighed& one : all) burdens[coord::SeatOf(one.leader)] += one.as_leader;
   std::ranges::stable_sort(all, std::greater(), &Weighed::as_leader);
@@ -101,10 +101,10 @@ void SpreadLeaders(std::vector<Weighed>& all, const Nodes& nodes, std::vector<Mo
 
 }  // namespace
 
-std::vector<Move> PlanBalance(const std::map<GroupId, coord::Space>& spaces, const Nodes& nodes,
-                              const Reports& reports) {
+std::vector<PlannedMove> PlanBalance(const std::map<GroupId, coord::Space>& spaces, const Nodes& nodes,
+                                     const Reports& reports) {
   std::vector<Weighed> all = Weigh(spaces, reports);
-  std::vector<Move> moves;
+  std::vector<PlannedMove> moves;
   SpreadCopies(all, nodes, &moves);
   SpreadLeaders(all, nodes, &moves);
   return moves;

@@ -13,13 +13,13 @@
 
 namespace quorate::fleet {
 
-struct Move {
+struct PlannedMove {
   GroupId group;
   ReplicaId from, to;   // nodes
   bool leader = false;  // no copy moves
 };
 
-std::vector<Move> PlanBalance(const std::map<GroupId, coord::Space>& spaces, const Nodes& nodes,
-                              const Reports& reports);
+std::vector<PlannedMove> PlanBalance(const std::map<GroupId, coord::Space>& spaces, const Nodes& nodes,
+                                     const Reports& reports);
 
 }  // namespace quorate::fleet

@@ -85,7 +85,7 @@ TEST(Balance, FillsNewNodesAndComesToRest) {
     reports[group] = {{.group = group, .copy = spaces[group].wanted[0], .leads = true}};
   }
   for (int round = 0; round < 2; ++round) {
-    for (const Move& move : PlanBalance(spaces, nodes, reports)) {
+    for (const PlannedMove& move : PlanBalance(spaces, nodes, reports)) {
       coord::Space& space = spaces[move.group];
       ReplicaId& leader = reports[move.group][0].copy;
       if (!move.leader) MoveCopy(space, coord::CopyOn(move.from, space.wanted), move.to);
@@ -115,7 +115,7 @@ TEST(Balance, PartsTwoBusySpaces) {
     spaces[group] = On(busy ? "1" : "2", group.value);
     reports[group] = {{.group = group, .copy = spaces[group].wanted[0], .leads = true, .load = busy ? 5'000u : 0}};
   }
-  const std::vector<Move> moves = PlanBalance(spaces, InZones("aa"), reports);
+  const std::vector<PlannedMove> moves = PlanBalance(spaces, InZones("aa"), reports);
   ASSERT_EQ(moves.size(), 2u);
   EXPECT_EQ(moves[0].from, ReplicaId(1));
   EXPECT_EQ(moves[1].from, ReplicaId(2));

@@ -574,6 +574,7 @@ struct BodyPrinter {
   void operator()(const coord::ZnodesWritten& written) const { out << "znodes " << static_cast<int>(written.code); }
   void operator()(const coord::ZnodeSessionAttached& attached) const { out << "attached " << attached.sequence; }
   void operator()(const coord::ZnodesChanged& changed) const { out << "znodes changed " << changed.count; }
+  void operator()(const coord::PartReply&) const { out << "part"; }
   void operator()(const coord::ConsulChanged& changed) const { out << consul::Digest(changed); }
   void operator()(const coord::LocksChanged& changed) const { out << "locks changed " << changed.count; }
 };

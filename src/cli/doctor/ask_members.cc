@@ -17,6 +17,7 @@ constexpr std::size_t kQuotedMax = 200;  // of an answer that is no vitals
 Reply AskForVitals(const std::string& url, bool named, ConnectionArguments how) {
   using Kind = Reply::Kind;
   how.endpoints = url;
+  how.space.clear();
   const Result<std::vector<client::Endpoint>> endpoints = Endpoints(how);
   if (!endpoints.ok()) return {url, named, Kind::kSilence, endpoints.status().message()};
   const Result<std::string> answer = HttpGet(endpoints->front(), "/vitals", how.timeout_seconds);

@@ -28,7 +28,6 @@ struct DoctorArguments {
   std::string config_file;
   std::string backups;
   std::string ignore;
-  std::string space;  // empty: all
   std::int64_t backup_age_seconds = health::kBackupAgeSeconds;
 };
 
@@ -92,7 +91,7 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
   }
   if (on_machine) LookAtMachine(arguments, config, &facts);
   if (!arguments.backups.empty()) facts.backups = ReadBackupFolder(arguments.backups, facts.wall_ms);
-  Result<health::Findings> spaces = AskAboutSpaces(facts, arguments.space, arguments.connection);
+  Result<health::Findings> spaces = AskAboutSpaces(facts, arguments.connection);
   if (!spaces.ok()) return spaces.status();
   facts.spaces = *std::move(spaces);
   return facts;

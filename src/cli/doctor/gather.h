@@ -27,7 +27,7 @@ void KnockAtPeers(double seconds, LocalMember* local);
 LocalMember ReadDataDirectory(const std::string& path);
 BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms);
 
-// What is wrong with the fleet's spaces, or with `only` that one.
-Result<health::Findings> AskAboutSpaces(const Facts& facts, const std::string& only, ConnectionArguments how);
+// What is wrong with the fleet's spaces, or with the one that `how` names.
+Result<health::Findings> AskAboutSpaces(const Facts& facts, ConnectionArguments how);
 
 }  // namespace quorate::cli::doctor

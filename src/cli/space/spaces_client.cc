@@ -64,6 +64,7 @@ CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action
   CLI::App& command = *space.add_subcommand(name, help);
   AddConnectionOptions(command, arguments.get());
   const Action act = [arguments, run = std::move(run), typed = std::string("space ") + name] {
+    arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
     const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(*arguments);
     if (!client.ok()) return FailToRun(typed, client.status().message());
     SpacesClient spaces(**client, arguments->json);

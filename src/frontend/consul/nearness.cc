@@ -19,8 +19,8 @@ double Distance(const std::optional<Coordinate>& from, const std::optional<Coord
   if (!from || !to || from->place.size() != to->place.size()) return kUnknownDistance;
   double distance = 0;
   for (std::size_t at = 0; at < to->place.size(); ++at)
-    distance = std::hypot(distance, from->place[at] - to->place[at]);
-  distance += from->height + to->height + from->adjustment + to->adjustment;
+    distance += (from->place[at] - to->place[at]) * (from->place[at] - to->place[at]);
+  distance = std::sqrt(distance) + from->height + to->height + from->adjustment + to->adjustment;
   return std::isfinite(distance) ? distance : kUnknownDistance;
 }
 

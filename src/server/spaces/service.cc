@@ -140,7 +140,7 @@ void Service::Balance(const v1::ListSpacesRequest& request, const Answer& answer
   Survey(request.serializable(), answer, [this](const fleet::Reports& reports) {
     const fleet::Nodes nodes = fleet_.keeper().nodes();
     v1::BalanceResponse response;
-    for (const fleet::Move& planned : fleet::PlanBalance(table().all(), nodes, reports)) {
+    for (const fleet::PlannedMove& planned : fleet::PlanBalance(table().all(), nodes, reports)) {
       v1::SpaceMove& move = *response.add_moves();
       move.set_name(table().Find(planned.group)->name);
       move.set_from(NameOfNode(nodes, planned.from));

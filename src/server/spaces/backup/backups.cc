@@ -29,7 +29,7 @@ fleet::Done AfterAll(std::size_t count, fleet::Done done) {
   };
 }
 
-fleet::Done ThenAnswer(Relay::Answer answer) {
+fleet::Done ThenAnswer(BackupRelay::Answer answer) {
   return [answer = std::move(answer)](const Status& status) { status.ok() ? answer(std::string()) : answer(status); };
 }
 
@@ -65,8 +65,8 @@ class FleetBackups final : public Backups {
   }
 
  private:
-  using Answer = Relay::Answer;
-  using Word = Relay::Word;
+  using Answer = BackupRelay::Answer;
+  using Word = BackupRelay::Word;
 
   template <class Request>
   void Serve(const char* method, void (FleetBackups::*answer)(const Request&, const Answer&)) {
@@ -254,7 +254,7 @@ class FleetBackups final : public Backups {
   Pins pins_{fleet_};
   DeletedSpaces deleted_{fleet_};
   fleet::Nursery nursery_{fleet_};
-  Relay relay_{site_, std::bind_front(&FleetBackups::OnAsked, this)};
+  BackupRelay relay_{site_, std::bind_front(&FleetBackups::OnAsked, this)};
   std::map<std::uint64_t, std::uint64_t> kept_ns_;  // when all nodes were told that a backup goes on
 };
 

@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::uint64_t kRelayNs = 30'000'000'000;
 
-Writer RelayFrame(Relay::Word word, std::uint64_t number) {
+Writer RelayFrame(BackupRelay::Word word, std::uint64_t number) {
   Writer out = fleet::Router::Frame(fleet::Channel::kBackups);
   out.Put8(static_cast<std::uint8_t>(word));
   out.PutVarint(number);
@@ -17,15 +17,15 @@ Writer RelayFrame(Relay::Word word, std::uint64_t number) {
 
 }  // namespace
 
-Relay::Relay(fleet::Site& site, Serve serve) : site_(site), serve_(std::move(serve)) {
+BackupRelay::BackupRelay(fleet::Site& site, Serve serve) : site_(site), serve_(std::move(serve)) {
   site_.router.Listen(fleet::Channel::kBackups, this);
 }
 
-Relay::~Relay() {
+BackupRelay::~BackupRelay() {
   site_.router.Listen(fleet::Channel::kBackups, nullptr);
 }
 
-void Relay::Ask(ReplicaId node, Word word, const std::string& request, Answer answer) {
+void BackupRelay::Ask(ReplicaId node, Word word, const std::string& request, Answer answer) {
   const std::uint64_t number = site_.random.Next();
   const bool there = node && site_.NodeOf(node) == node && site_.Hears(node);
   asked_[number] = {node, there ? site_.now_ns() + kRelayNs : 0, std::move(answer)};
@@ -35,7 +35,7 @@ void Relay::Ask(ReplicaId node, Word word, const std::string& request, Answer an
   if (there) site_.router.Send(node, std::move(out));
 }
 
-Relay::Answer Relay::AnswerTo(ReplicaId node, std::uint64_t number) {
+BackupRelay::Answer BackupRelay::AnswerTo(ReplicaId node, std::uint64_t number) {
   return [this, node, number, alive = std::weak_ptr(alive_)](Result<std::string> answer) {
     if (alive.expired()) return;
     if (node == site_.self) return OnAnswer(node, number, std::move(answer));
@@ -46,7 +46,7 @@ Relay::Answer Relay::AnswerTo(ReplicaId node, std::uint64_t number) {
   };
 }
 
-void Relay::OnFrame(ReplicaId node, Bytes body) {
+void BackupRelay::OnFrame(ReplicaId node, Bytes body) {
   Reader in(body.view());
   const auto word = static_cast<Word>(in.Get8());
   const std::uint64_t number = in.GetVarint();
@@ -58,18 +58,18 @@ void Relay::OnFrame(ReplicaId node, Bytes body) {
   OnAnswer(node, number, std::move(message));
 }
 
-void Relay::OnAnswer(ReplicaId node, std::uint64_t number, Result<std::string> answer) {
+void BackupRelay::OnAnswer(ReplicaId node, std::uint64_t number, Result<std::string> answer) {
   const auto asked = asked_.find(number);
   if (asked != asked_.end() && asked->second.node == node) asked_.extract(asked).mapped().answer(std::move(answer));
 }
 
-void Relay::OnLinkDown(ReplicaId node) {
+void BackupRelay::OnLinkDown(ReplicaId node) {
   for (auto& [number, asked] : asked_) {
     if (asked.node == node) asked.deadline_ns = 0;
   }
 }
 
-void Relay::Tick() {
+void BackupRelay::Tick() {
   std::vector<std::pair<ReplicaId, std::uint64_t>> over;
   for (const auto& [number, asked] : asked_) {
     if (asked.deadline_ns <= site_.now_ns()) over.emplace_back(asked.node, number);

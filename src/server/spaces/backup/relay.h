@@ -1,4 +1,4 @@
-// Relay: puts a question about backups to any node, this one too. So a client needs to reach only one.
+// BackupRelay: puts a question about backups to any node, this one too. So a client needs to reach only one.
 //
 // Owned by Backups. Thread rule: the home thread. Invariant: while this lives, each question is answered once.
 #pragma once
@@ -13,17 +13,17 @@
 
 namespace quorate::server::spaces {
 
-class Relay final : private fleet::ChannelListener {
+class BackupRelay final : private fleet::ChannelListener {
  public:
   // On the wire, before a number (varint) and the message (byte string). An answer has a status code between them.
   enum class Word : std::uint8_t { kAnswer = 1, kPin = 2, kKeep = 3, kRead = 4, kDeleted = 5, kUnpin = 6 };
   using Answer = std::function<void(Result<std::string>)>;
   using Serve = std::function<void(Word, const std::string& request, const Answer&)>;
 
-  Relay(fleet::Site& site, Serve serve);
-  ~Relay() override;
-  Relay(const Relay&) = delete;
-  Relay& operator=(const Relay&) = delete;
+  BackupRelay(fleet::Site& site, Serve serve);
+  ~BackupRelay() override;
+  BackupRelay(const BackupRelay&) = delete;
+  BackupRelay& operator=(const BackupRelay&) = delete;
 
   void Ask(ReplicaId node, Word word, const std::string& request, Answer answer);
   void Tick();
