@@ -3,6 +3,7 @@ quorate_process_test(consul.back_to_back back_to_back_test.py)
 quorate_protocol_test(consul.members raft members_test.py)
 quorate_process_test(consul.bad_input bad_input_test.py)
 quorate_process_test(consul.beyond beyond_test.py)
+quorate_process_test(consul.operating operating_test.py)
 # Debian's Python has python-consul2.
 quorate_labelled_test(consul.clients process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/clients_test.py)
 foreach(suite members clients)

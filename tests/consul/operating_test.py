@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""What operators meet on Consul's port: settings, TLS, the quota, etcd's backups, hosts that call any member, members that leave."""
+import http.client
+import pathlib
+import shutil
+import ssl
+import subprocess
+import sys
+
+from servers import Quorate, cluster, free_ports, run, same, wait_for
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "formats"))
+import consul_rows  # noqa: E402
+
+
+def quorate(*words):
+    return subprocess.run([cluster.QUORATE, *map(str, words)], capture_output=True, text=True, timeout=cluster.PATIENCE_SECONDS)
+
+
+def wrong_settings_are_named_and_secrets_not_shown():
+    for setting in ("datacentre=x", "session_ttl_min=10ms", "acl.default_policy=deny", "kv_max_value_size=1GiB", "node_meta.a b=c"):
+        said = quorate("serve", "--check-config", "--consul", setting)
+        assert said.returncode and f"--consul: {setting.split('=')[0]}: " in said.stderr, said
+    said = quorate("serve", "--check-config", "--consul", "acl.tokens.master=sesame", "--consul", "acl.enabled=true")
+    assert "acl.enabled=true,acl.tokens.master=(hidden)" in said.stdout, said
+
+
+def tls_beside_a_port_in_the_clear():
+    with Quorate(start=False) as servers:
+        member, port = servers.members[0], free_ports(1)[0]
+        certificate, key = servers.directory / "cert.pem", servers.directory / "key.pem"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=n1", "-addext", "subjectAltName=IP:127.0.0.1",
+                        "-out", certificate, "-keyout", key], check=True, capture_output=True)
+        member.start("--listen-consul", f"http://{member.address},127.0.0.1:{port}", "--cert-file", str(certificate), "--key-file", str(key))
+        assert member.insist("PUT", "kv/a", "x").good
+        secure = http.client.HTTPSConnection("127.0.0.1", port, context=ssl.create_default_context(cafile=certificate))
+        secure.request("GET", "/v1/kv/a?raw")
+        same(secure.getresponse().read(), b"x")
+
+
+def over_the_quota_sessions_live_and_keys_can_be_deleted():
+    with Quorate(flags=["--quota-backend-bytes", "1MiB"]) as servers:
+        member = servers.members[0]
+        session = member.session(TTL="1h")
+        answers = [member.put(f"kv/{number}", "x" * 400_000) for number in range(3)]
+        same([answer.code for answer in answers], [200, 200, 500])
+        assert "space exceeded" in answers[2].text and member.put("kv/small", "x").code == 500
+        assert member.put(f"session/renew/{session}").good and member.delete("kv/?recurse").good
+        same(quorate("alarm", "disarm", "--endpoints", member.etcd).returncode, 0)
+        assert member.put("kv/small", "x").good
+
+
+def everything_comes_back_from_a_backup_of_etcdctl():
+    with cluster.Cluster(1, start=False) as servers:
+        member, port, backup = servers.members[0], consul_rows.open_port(servers), servers.directory / "etcd.db"
+        member.start()
+        consul_rows.fill(port, "a")
+        before = consul_rows.holdings(port)
+        servers.etcdctl("snapshot", "save", str(backup))
+        member.kill()
+        shutil.rmtree(member.data_dir)
+        same(quorate("snapshot", "restore", backup, "--name", "n1", "--data-dir", member.data_dir).returncode, 0)
+        member.start()
+        same(consul_rows.holdings(port), before)
+
+
+def a_host_may_call_any_member_and_a_member_may_leave():
+    with Quorate(3) as servers:
+        first, second, third = servers.leader_first()
+
+        def nodes(path):
+            return [found["Node"]["Node"] for found in first.insist("GET", f"health/service/{path}").good]
+
+        for member in (first, second):
+            member.insist("PUT", "agent/service/register", {"Name": "far", "Address": "192.0.2.1", "Check": {"TTL": "1h"}})
+        third.insist("PUT", "agent/check/pass/service:far")
+        same(nodes("far") + nodes("far?passing"), 2 * [first.name])
+        first.insist("PUT", "agent/service/register", {"Name": "beside"})
+        for name in ("far", "beside"):
+            second.insist("PUT", f"agent/service/deregister/{name}")
+        same((nodes("far"), nodes("beside")), ([], [first.name]))
+        third.kill()
+        wait_for("its node to go", lambda: first.delete(f"operator/raft/peer?address={third.peer}") and len(first.get("catalog/nodes").good) == 2)
+        same(sorted(first.get("status/peers").good), sorted([first.peer, second.peer]))
+
+
+if __name__ == "__main__":
+    run([wrong_settings_are_named_and_secrets_not_shown, tls_beside_a_port_in_the_clear, over_the_quota_sessions_live_and_keys_can_be_deleted,
+         everything_comes_back_from_a_backup_of_etcdctl, a_host_may_call_any_member_and_a_member_may_leave])

@@ -1,0 +1,38 @@
+"""A record of every kind, written and read through Consul's port. For tools/make_golden and the tests of this folder."""
+import json
+import re
+import urllib.request
+from typing import Any
+
+from cluster import free_ports, wait_for
+
+LISTS = ("kv/?recurse", "session/list", "health/service/web", "event/list", "query", "acl/tokens", "acl/roles", "acl/policies")
+
+
+def open_port(cluster: Any) -> str:
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    cluster.flags = [*cluster.flags, "--listen-consul", address, "--consul", "acl.enabled=true,acl.tokens.master=golden"]
+    return address
+
+
+def ask(address: str, method: str, path: str, body: Any = None) -> str:
+    request = urllib.request.Request(f"http://{address}/v1/{path}", body and json.dumps(body).encode(), {"X-Consul-Token": "golden"}, method=method)
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as answer:
+        return str(answer.read().decode())
+
+
+def fill(address: str, life: str) -> None:
+    wait_for("Consul's port", lambda: ask(address, "GET", "catalog/nodes"))
+    session = json.loads(ask(address, "PUT", "session/create", {"TTL": "24h"}))["ID"]
+    for method, path, body in (
+            ("PUT", f"kv/{life}?acquire={session}&flags=7", "held"), ("PUT", f"kv/{life}/gone", "x"), ("DELETE", f"kv/{life}/?recurse", None),
+            ("PUT", "agent/service/register", {"ID": life, "Name": "web", "Tags": ["t"], "Address": "192.0.2.1", "Check": {"TTL": "24h"}}),
+            ("PUT", f"agent/check/pass/service:{life}", None), ("PUT", f"session/renew/{session}", None), ("PUT", f"event/fire/{life}", "load"),
+            ("POST", "query", {"Name": life, "Service": {"Service": "web"}}), ("PUT", "acl/policy", {"Name": life, "Rules": 'acl = "read"'}),
+            ("PUT", "acl/role", {"Name": life, "Policies": [{"Name": life}]}), ("PUT", "acl/token", {"Roles": [{"Name": life}]})):
+        ask(address, method, path, body)
+
+
+def holdings(address: str) -> dict[str, str]:
+    """Without what a restore raises."""
+    return {path: re.sub(r',"ModifyIndex":\d+', "", wait_for(path, lambda: ask(address, "GET", path))) for path in LISTS}
