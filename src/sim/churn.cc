@@ -191,6 +191,11 @@ void Churn::Ask(const consensus::Membership& target, Member& leader) {
 
 // As `quorate member` asks, one thing at a time: the next newcomer comes when the last one votes.
 std::optional<coord::CommandBody> Churn::NextCommand(const members::MemberList& table) {
+  // Nobody is added while a voter is away that it does not replace.
+  for (const Member* lost : Lost()) {
+    const bool replaced = !goal_->add.empty() && goal_->remove == std::vector{lost->id()};
+    if (lost->log_damaged() && !replaced && Find(table, lost->id()) != nullptr) return coord::RemoveMember{lost->id()};
+  }
   if (goal_->moved) {
     const std::string now = cluster_.member(goal_->moved).address();
     const coord::MemberInfo* member = Find(table, goal_->moved);

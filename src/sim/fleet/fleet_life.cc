@@ -64,6 +64,7 @@ coord::Backend& FleetLife::backend(GroupId space) {
 }
 
 bool FleetLife::installing() {
+  if (parts_.node.log.groups().size() > fleet_.copies().all().size()) return true;  // one that ends may be
   return std::ranges::any_of(fleet_.copies().all(),
                              [](const auto& one) { return one.second->host().group().status().installing; });
 }
