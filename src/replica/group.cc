@@ -238,6 +238,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (IsQueueFull() && message.payload.size() > kSmallMessageBytes && !driver_.core().traits().needs_fifo_links) {
       return;
     }
+    sleep_.OnHeard(peer);
     driver_.Step(consensus::Receive{peer, link, std::move(message.payload)});
   }
   void OnMessage(ReplicaId peer, LinkId, const ForwardedProposal& message) {

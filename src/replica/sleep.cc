@@ -64,7 +64,6 @@ void Sleep::Rise() {
   asleep_ = false;
   driver_.Step(consensus::Wake{});
   group_.OnSleep(false);
-  RouseLeader();
 }
 
 void Sleep::RouseLeader() {

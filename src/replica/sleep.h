@@ -36,7 +36,13 @@ class Sleep {
   bool asleep() const { return asleep_; }
   void Wake() {
     quiet_ticks_ = 0;
-    if (asleep_) Rise();
+    if (!asleep_) return;
+    Rise();
+    RouseLeader();
+  }
+  // A leader that speaks is awake. Roused all the same, over a long way it would hear that when it sleeps again.
+  void OnHeard(ReplicaId from) {
+    if (asleep_ && group_.leadership().leader == from) Rise();
   }
 
   void OnTick();
