@@ -18,45 +18,29 @@
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
 #include "env/posix/tcp_transport.h"
-#include "frontend/etcd/auth/jwt.h"
-#include "frontend/etcd/etcd_frontend.h"
 #include "host/group_host.h"
 #include "members/peer_table.h"
-#include "net/listener.h"
 #include "net/reactor.h"
 #include "replica/snapshot_directory.h"
 #include "server/config/secrets.h"
 #include "server/consul/port.h"
-#include "server/databases/drivers.h"
-#include "server/databases/recovery_report.h"
 #include "server/directory/data_directory.h"
 #include "server/directory/keyspace.h"
 #include "server/directory/lineage.h"
 #include "server/etcd_file/download.h"
-#include "server/health/pulse.h"
 #include "server/membership/join.h"
 #include "server/membership/reception.h"
 #include "server/membership/relocation.h"
 #include "server/membership/set_back_members.h"
-#include "server/metrics/leader_count.h"
-#include "server/metrics/metered_backend.h"
-#include "server/metrics/peer_times.h"
-#include "server/ports/admin.h"
 #include "server/ports/early_port.h"
-#include "server/ports/front.h"
-#include "server/ports/probe_port.h"
+#include "server/ports/serving.h"
 #include "server/process/cores.h"
 #include "server/process/descriptors.h"
 #include "server/process/first_process.h"
 #include "server/process/service_manager.h"
-#include "server/reactors/reactors.h"
-#include "server/spaces/across_service.h"
-#include "server/spaces/doors/doors.h"
-#include "server/spaces/doors/entrances.h"
 #include "server/spaces/fleet_node.h"
 #include "server/status/leader_report.h"
 #include "server/zookeeper/ensemble/first_start.h"
-#include "server/zookeeper/port.h"
 #include "server/zookeeper/settings.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "wal/log.h"
@@ -76,16 +60,6 @@ constexpr std::uint64_t kKeepPositionsNs = 30'000'000'000;  // how far the other
 constexpr std::uint64_t kQueuedBytesMax = 384 << 20;        // that wait for the log, of all groups
 constexpr std::uint64_t kProgressNs = 1'000'000'000;
 constexpr std::uint64_t kWayBackNs = std::uint64_t{86'400} * 1'000'000'000;  // to the former build, after an upgrade
-constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for what a message has besides the request
-
-// What a port must take so that a request of `bytes` gets through, as JSON with its base64 too.
-net::ServerLimits LimitsFor(std::size_t bytes) {
-  net::ServerLimits limits;
-  limits.max_message_bytes = bytes + kEnvelopeBytes;
-  limits.max_unfinished_message_bytes = std::max(limits.max_unfinished_message_bytes, 2 * limits.max_message_bytes);
-  limits.http1_body_bytes = std::max(limits.http1_body_bytes, 2 * limits.max_message_bytes);
-  return limits;
-}
 
 class Node {
  public:
@@ -98,10 +72,7 @@ class Node {
 
   Status Start() {
     const ServiceManager::AtWork starting(manager_);
-    Result<std::shared_ptr<const frontend::etcd::JwtKeys>> keys = ReadTokenKeys(config_);  // before anything is touched
-    if (!keys.ok()) return keys.status();
-    jwt_keys_ = *std::move(keys);
-    RETURN_IF_ERROR(CheckDatabases(config_));
+    RETURN_IF_ERROR(serving_.ReadFiles());  // before anything is touched
     if (config_.zookeeper) RETURN_IF_ERROR(zookeeper::FindOutWhetherToJoin(&config_));
     early_port_.emplace(config_);
     Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config_.data_dir, executor_);
@@ -121,23 +92,7 @@ class Node {
     RETURN_IF_ERROR(directory_->LogOpened(log_->fresh()));
     RETURN_IF_ERROR(OpenTransport());
     early_port_.reset();
-    net::ServerLimits limits = LimitsFor(config_.max_request_bytes);
-    limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
-    limits.connections_kept = config_.home_connections;
-    limits.max_streams_per_connection = config_.max_streams;
-    Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
-    if (!tls.ok()) return tls.status();
-    RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_, *tls));
-    if (!etcd_) etcd_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
-    client_tls_ = *tls;
-    limits.max_connections = descriptors_.admin_connections;
-    std::vector<ClientAddress> admin;
-    if (config_.listen_admin.port != 0) admin.push_back({config_.listen_admin});
-    RETURN_IF_ERROR(Bind(admin, "listen-admin", limits, &fronts_.admin, nullptr, &admin_listener_));
-    if (admin_listener_) admin_listener_->Accept();
-    RETURN_IF_ERROR(
-        Bind(config_.listen_metrics, "listen-metrics-urls", limits, &fronts_.probes, nullptr, &probe_listener_, *tls));
-    if (probe_listener_) probe_listener_->Accept();
+    RETURN_IF_ERROR(serving_.Bind());
     return StartGroup();
   }
 
@@ -149,31 +104,18 @@ class Node {
       if (parts_.on_signal) parts_.on_signal(signal);
       manager_.Stopping();
       stopping.emplace(manager_);
-      if (drivers_) drivers_->End();
+      serving_.EndDrivers();
       Stop();
     });
-    LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
-    if (edges_ > 0) {
-      LogInfo("reactors for clients beside the home thread: " + std::to_string(edges_) +
-              "; usable cores: " + std::to_string(UsableCores()));
-    }
-    if (descriptors_.client_connections < net::ServerLimits{}.max_connections) {
-      LogInfo("at most " + std::to_string(descriptors_.client_connections) +
-              " client connections: the limit of open files (ulimit -n) allows no more");
-    }
+    serving_.Announce();
     leader_report_->Look(clock_.MonotonicNs());
     manager_.Ready();
     manager_.Watch(executor_);
     executor_.Run();
-    reactors_->Stop();
+    serving_.reactors().Stop();
     if (!failure_.ok()) return failure_;
     LogInfo("stopping");
-    etcd_->Close();
-    if (admin_listener_) admin_listener_->Close();
-    if (probe_listener_) probe_listener_->Close();
-    zookeeper_.reset();
-    consul_.reset();
-    drivers_.reset();
+    serving_.Close();
     host_->Close();
     return log_->Close();
   }
@@ -250,7 +192,7 @@ class Node {
     options.tls = *std::move(tls);
     options.on_join = [this](std::string_view request) {
       const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
-      if (joiner && zookeeper_) zookeeper_->NoteJoiner(joiner->peer);
+      if (joiner) serving_.NoteJoiner(joiner->peer);
       return reception_->Answer(request);
     };
     Result<std::unique_ptr<env::TcpTransport>> transport =
@@ -364,7 +306,7 @@ class Node {
       const std::string share = "opening the keyspace: " + std::to_string(of == 0 ? 0 : records * 100 / of) + " %";
       LogInfo(share + ", " + std::to_string(records) + " of " + std::to_string(of) + " records");
       executor_.Post([this, share] {  // this runs in the engine's pool
-        fronts_.admin.Say(share);
+        serving_.Say(share);
         manager_.Say(share);
       });
     };
@@ -422,15 +364,13 @@ class Node {
                     around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
-    OpenFronts();
-    RETURN_IF_ERROR(OpenZooKeeper());
-    RETURN_IF_ERROR(OpenConsul());
-    RETURN_IF_ERROR(entrances_->Open());
-    spaces_->fleet().site().router.Start(pulse_->listener());
-    if (config_.databases.empty()) return Status::Ok();
-    drivers_.emplace(*frontend_, reactor_);
-    return drivers_->Start(config_, executor_);
+    RETURN_IF_ERROR(serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
+                                   [this] { return OutOfRoom(); }}));
+    spaces_->fleet().site().router.Start(serving_.listener());
+    return serving_.StartDrivers();
   }
+
+  bool OutOfRoom() const { return log_->low_on_room() || store_->out_of_room(); }
 
   replica::GroupOptions GroupOptions() {
     replica::GroupOptions options;
@@ -447,7 +387,7 @@ class Node {
         std::min(options.log_release_step_bytes, config_.log_keep_bytes / kReleaseStepsOfKeeping);
     options.refuse = [this]() -> std::optional<replica::Fate> {
       if (log_->queued_bytes() > kQueuedBytesMax) return replica::Fate::kOverloaded;
-      return log_->low_on_room() || store_->out_of_room() ? std::optional(replica::Fate::kNoRoom) : std::nullopt;
+      return OutOfRoom() ? std::optional(replica::Fate::kNoRoom) : std::nullopt;
     };
     options.on_removed = [this] {
       const std::vector<ReplicaId> removed = machine().removed_members();
@@ -469,11 +409,11 @@ class Node {
     around.let_leave = [this](ReplicaId member) { return spaces_->fleet().admin().LetLeave(member); };
     around.troubles = [this] {
       std::vector<std::string> all = set_back_->Troubles();
-      std::ranges::move(entrances_->Troubles(), std::back_inserter(all));
+      std::ranges::move(serving_.Troubles(), std::back_inserter(all));
       return all;
     };
     around.on_applied = [this] {
-      reactors_->Publish();
+      serving_.reactors().Publish();
       peer_table_->OnApplied();
       spaces_->fleet().OnApplied();
     };
@@ -488,117 +428,17 @@ class Node {
   void DoChores() {
     const std::uint64_t now = clock_.MonotonicNs();
     leader_report_->Look(now);
-    reactors_->Look(now);
-    pulse_->Look(now);
-    leaders_.See(host_->group().status().leadership.leader.value_or(ReplicaId()));
+    serving_.Look(now);
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
-    peer_times_.Look(now, *transport_);
     set_back_->Tick(now);
     relocation_->Tick();
     spaces_->fleet().Tick();
-    entrances_->Tick();
     spaces_->backups().Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->Keep();
     }
     transport_->AdmitUnknown(!host_->present().now());
-  }
-
-  // What the ports answer with.
-  void OpenFronts() {
-    frontend::etcd::Options frontend_options;
-    frontend_options.election_timeout_ns = std::max(frontend_options.election_timeout_ns, config_.election_ns);
-    frontend_options.quota_bytes = config_.quota_bytes;
-    frontend_options.max_request_bytes = config_.max_request_bytes;
-    frontend_options.max_txn_operations = config_.max_txn_operations;
-    frontend_options.progress_interval_ns = config_.watch_progress_interval_ns;
-    frontend_options.auth.bcrypt_cost = config_.bcrypt_cost;
-    frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
-    frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
-    frontend_options.auth.jwt = std::move(jwt_keys_);
-    across_.emplace(spaces_->fleet(), spaces_->backends(), spaces_->transactions(), frontend_options);
-    metered_.emplace(host_->backend(), clock_, meter_);
-    frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
-    entrances_ =
-        spaces::Entrances::Make({config_, spaces_->fleet(), spaces_->backends(), reactor_, *etcd_, client_tls_});
-    doors_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
-                   entrances_->lobby(), nullptr);
-    const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
-    reactors_.emplace(*metered_, executor_, has_port ? etcd_.get() : nullptr);
-    host_->backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
-    recovery_.emplace(RecoveryReport::From(machine()));
-    TakePulse();
-    admin_ = std::make_unique<Admin>(Sources(),
-                                     StatusSources{config_, host_->backend(), meter_, *pulse_, *recovery_,
-                                                   spaces_->overview(), clock_.MonotonicNs()},
-                                     *doors_);
-    frontend_->ServeMetrics(
-        [this] { return RenderMetrics(Sources()) + spaces_->overview().Metrics(!machine().auth().enabled()); });
-    const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
-    fronts_.etcd.Become(&*doors_, *doors_, count);
-    fronts_.admin.Become(nullptr, *admin_, count);
-    probes_.emplace(*frontend_);
-    fronts_.probes.Become(nullptr, *probes_, count);
-    reactors_->Start(edges_, fronts_.etcd, entrances_->lobby(), frontend_options);
-    etcd_->Accept();
-  }
-
-  // Of those for clients. Each of its clients has a connection of its own, and who opens the port has it for them.
-  std::size_t ZooKeeperDescriptors() const { return config_.zookeeper ? descriptors_.client_connections * 3 / 4 : 0; }
-
-  Status OpenZooKeeper() {
-    if (!config_.zookeeper) return Status::Ok();
-    Result<std::unique_ptr<zookeeper::Port>> port =
-        zookeeper::Port::Open({config_, *host_, *metered_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors(),
-                               [this] { return Linked(); }});
-    if (!port.ok()) return InFlag("listen-zookeeper", port.status());
-    zookeeper_ = *std::move(port);
-    return Status::Ok();
-  }
-
-  // The same of what is left: each blocked query has a connection.
-  std::size_t ConsulDescriptors() const {
-    return consul::Port::IsWanted(config_) ? (descriptors_.client_connections - ZooKeeperDescriptors()) * 3 / 4 : 0;
-  }
-
-  Status OpenConsul() {
-    if (!consul::Port::IsWanted(config_)) return Status::Ok();
-    Result<std::unique_ptr<consul::Port>> port =
-        consul::Port::Open({config_, *host_, *metered_, reactor_, executor_, clock_, random_, ConsulDescriptors(),
-                            [this] { return Linked(); }});
-    if (!port.ok()) return port.status();
-    consul_ = *std::move(port);
-    return Status::Ok();
-  }
-
-  void TakePulse() {
-    pulse_.emplace(health::Pulse::Sources{
-        config_, host_->group(), host_->backend(), *transport_, links(), *memory_, *disk_, clock_, *reactors_, meter_,
-        *recovery_, descriptors_.client_connections, [this] { return log_->low_on_room() || store_->out_of_room(); }});
-    fronts_.admin.ServeVitals([this] { return health::EncodeVitals(pulse_->All()); });
-    fronts_.etcd.ServeVitals([this] { return health::EncodeVitals(pulse_->AllForAnybody()); });
-  }
-
-  MetricsSources Sources() {
-    return {config_.self,
-            host_->group(),
-            host_->feature_level(),
-            *transport_,
-            *log_,
-            machine(),
-            config_.quota_bytes,
-            [this] { return leaders_.count(); },
-            peer_times_,
-            *frontend_,
-            *recovery_,
-            *across_,
-            *reactors_,
-            [this] { return pulse_->Own(); },
-            [this] {
-              return (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
-                     entrances_->Metrics();
-            }};
   }
 
   // Who the others are, and how they are.
@@ -633,23 +473,6 @@ class Node {
             }};
   }
 
-  // The addresses are taken; nobody is accepted yet.
-  Status Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
-              net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
-              const std::shared_ptr<env::TlsContext>& tls = nullptr) {
-    if (addresses.empty()) return Status::Ok();
-    *out = std::make_unique<net::Listener>(reactor_, limits, grpc, http);
-    for (const ClientAddress& address : addresses) {
-      const Result<std::uint16_t> port = (*out)->Bind(address.at.host, address.at.port, address.tls ? tls : nullptr);
-      if (!port.ok()) return InFlag(flag, port.status());
-    }
-    return Status::Ok();
-  }
-
-  static Status InFlag(const std::string& flag, const Status& status) {
-    return {status.code(), "--" + flag + ": " + status.message()};
-  }
-
   ServiceManager manager_;  // before there are threads
   ServeConfig config_;
   const NodeParts parts_;
@@ -675,38 +498,13 @@ class Node {
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
   std::optional<spaces::FleetNode> spaces_;
-  std::optional<spaces::AcrossService> across_;
   std::optional<SetBackMembers> set_back_;
   std::optional<Reception> reception_;
   std::optional<Relocation> relocation_;
   std::optional<LeaderReport> leader_report_;
-  LeaderCount leaders_;
-  PeerTimes peer_times_;
   std::unique_ptr<members::PeerTable> peer_table_;
-  Meter meter_{clock_.MonotonicNs()};
-  std::optional<MeteredBackend> metered_;  // what the frontend sees of the host's backend
-  std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
-  std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
-  std::shared_ptr<env::TlsContext> client_tls_;
-  std::unique_ptr<spaces::Entrances> entrances_;
-  std::optional<spaces::Doors> doors_;
-  std::optional<RecoveryReport> recovery_;
-  std::optional<health::Pulse> pulse_;
   std::optional<EarlyPort> early_port_;
-  std::unique_ptr<Admin> admin_;
-  std::optional<Drivers> drivers_;
-  std::optional<ProbePort> probes_;
-  struct {
-    Front etcd;
-    Front admin;
-    Front probes;
-  } fronts_;
-  std::unique_ptr<net::Listener> etcd_;
-  std::unique_ptr<net::Listener> admin_listener_;
-  std::unique_ptr<net::Listener> probe_listener_;
-  std::unique_ptr<zookeeper::Port> zookeeper_;
-  std::unique_ptr<consul::Port> consul_;
-  std::optional<Reactors> reactors_;  // last: its threads end before anything else does
+  Serving serving_{config_, edges_, descriptors_, executor_, reactor_};  // last: its threads end first
 };
 
 }  // namespace

@@ -1,4 +1,5 @@
-// Node: one member, wired. The only place that names the concrete parts; see docs/ARCHITECTURE.md for the picture.
+// Node: one member, wired. With server/ports/serving.h it names the concrete parts; see docs/ARCHITECTURE.md for the
+// picture.
 //
 // Called by cli/. Thread rule: RunNode owns the calling thread, which becomes the home reactor; the log and the edges
 // have threads of their own.

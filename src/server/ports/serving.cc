@@ -1,0 +1,221 @@
+#include "server/ports/serving.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "server/config/secrets.h"
+#include "server/process/cores.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for what a message has besides the request
+
+// What a port must take so that a request of `bytes` gets through, as JSON with its base64 too.
+net::ServerLimits LimitsFor(std::size_t bytes) {
+  net::ServerLimits limits;
+  limits.max_message_bytes = bytes + kEnvelopeBytes;
+  limits.max_unfinished_message_bytes = std::max(limits.max_unfinished_message_bytes, 2 * limits.max_message_bytes);
+  limits.http1_body_bytes = std::max(limits.http1_body_bytes, 2 * limits.max_message_bytes);
+  return limits;
+}
+
+Status InFlag(const std::string& flag, const Status& status) {
+  return {status.code(), "--" + flag + ": " + status.message()};
+}
+
+}  // namespace
+
+Status Serving::ReadFiles() {
+  Result<std::shared_ptr<const frontend::etcd::JwtKeys>> keys = ReadTokenKeys(config_);
+  if (!keys.ok()) return keys.status();
+  jwt_keys_ = *std::move(keys);
+  return CheckDatabases(config_);
+}
+
+Status Serving::Bind() {
+  net::ServerLimits limits = LimitsFor(config_.max_request_bytes);
+  limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
+  limits.connections_kept = config_.home_connections;
+  limits.max_streams_per_connection = config_.max_streams;
+  Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
+  if (!tls.ok()) return tls.status();
+  RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_, *tls));
+  if (!etcd_) etcd_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
+  client_tls_ = *tls;
+  limits.max_connections = descriptors_.admin_connections;
+  std::vector<ClientAddress> admin;
+  if (config_.listen_admin.port != 0) admin.push_back({config_.listen_admin});
+  RETURN_IF_ERROR(Bind(admin, "listen-admin", limits, &fronts_.admin, nullptr, &admin_listener_));
+  if (admin_listener_) admin_listener_->Accept();
+  RETURN_IF_ERROR(
+      Bind(config_.listen_metrics, "listen-metrics-urls", limits, &fronts_.probes, nullptr, &probe_listener_, *tls));
+  if (probe_listener_) probe_listener_->Accept();
+  return Status::Ok();
+}
+
+Status Serving::Open(Running member) {
+  member_.emplace(std::move(member));
+  OpenFronts();
+  RETURN_IF_ERROR(OpenZooKeeper());
+  RETURN_IF_ERROR(OpenConsul());
+  return entrances_->Open();
+}
+
+Status Serving::StartDrivers() {
+  if (config_.databases.empty()) return Status::Ok();
+  drivers_.emplace(*frontend_, reactor_);
+  return drivers_->Start(config_, executor_);
+}
+
+void Serving::Announce() const {
+  LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
+  if (edges_ > 0) {
+    LogInfo("reactors for clients beside the home thread: " + std::to_string(edges_) +
+            "; usable cores: " + std::to_string(UsableCores()));
+  }
+  if (descriptors_.client_connections < net::ServerLimits{}.max_connections) {
+    LogInfo("at most " + std::to_string(descriptors_.client_connections) +
+            " client connections: the limit of open files (ulimit -n) allows no more");
+  }
+}
+
+void Serving::Look(std::uint64_t now) {
+  reactors_->Look(now);
+  pulse_->Look(now);
+  leaders_.See(member_->host.group().status().leadership.leader.value_or(ReplicaId()));
+  peer_times_.Look(now, member_->transport);
+  entrances_->Tick();
+}
+
+void Serving::NoteJoiner(const HostPort& peer) {
+  if (zookeeper_) zookeeper_->NoteJoiner(peer);
+}
+
+void Serving::EndDrivers() {
+  if (drivers_) drivers_->End();
+}
+
+void Serving::Close() {
+  etcd_->Close();
+  if (admin_listener_) admin_listener_->Close();
+  if (probe_listener_) probe_listener_->Close();
+  zookeeper_.reset();
+  consul_.reset();
+  drivers_.reset();
+}
+
+// What the ports answer with.
+void Serving::OpenFronts() {
+  frontend::etcd::Options frontend_options;
+  frontend_options.election_timeout_ns = std::max(frontend_options.election_timeout_ns, config_.election_ns);
+  frontend_options.quota_bytes = config_.quota_bytes;
+  frontend_options.max_request_bytes = config_.max_request_bytes;
+  frontend_options.max_txn_operations = config_.max_txn_operations;
+  frontend_options.progress_interval_ns = config_.watch_progress_interval_ns;
+  frontend_options.auth.bcrypt_cost = config_.bcrypt_cost;
+  frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
+  frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
+  frontend_options.auth.jwt = std::move(jwt_keys_);
+  across_.emplace(member_->spaces.fleet(), member_->spaces.backends(), member_->spaces.transactions(),
+                  frontend_options);
+  metered_.emplace(member_->host.backend(), clock_, meter_);
+  frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
+  entrances_ = spaces::Entrances::Make(
+      {config_, member_->spaces.fleet(), member_->spaces.backends(), reactor_, *etcd_, client_tls_});
+  doors_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
+                 entrances_->lobby(), nullptr);
+  const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
+  reactors_.emplace(*metered_, executor_, has_port ? etcd_.get() : nullptr);
+  member_->host.backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
+  recovery_.emplace(RecoveryReport::From(machine()));
+  TakePulse();
+  admin_ = std::make_unique<Admin>(Sources(),
+                                   StatusSources{config_, member_->host.backend(), meter_, *pulse_, *recovery_,
+                                                 member_->spaces.overview(), clock_.MonotonicNs()},
+                                   *doors_);
+  frontend_->ServeMetrics(
+      [this] { return RenderMetrics(Sources()) + member_->spaces.overview().Metrics(!machine().auth().enabled()); });
+  const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
+  fronts_.etcd.Become(&*doors_, *doors_, count);
+  fronts_.admin.Become(nullptr, *admin_, count);
+  probes_.emplace(*frontend_);
+  fronts_.probes.Become(nullptr, *probes_, count);
+  reactors_->Start(edges_, fronts_.etcd, entrances_->lobby(), frontend_options);
+  etcd_->Accept();
+}
+
+// Of those for clients. Each of its clients has a connection of its own, and who opens the port has it for them.
+std::size_t Serving::ZooKeeperDescriptors() const {
+  return config_.zookeeper ? descriptors_.client_connections * 3 / 4 : 0;
+}
+
+Status Serving::OpenZooKeeper() {
+  if (!config_.zookeeper) return Status::Ok();
+  Result<std::unique_ptr<zookeeper::Port>> port =
+      zookeeper::Port::Open({config_, member_->host, *metered_, reactor_, executor_, clock_, random_,
+                             ZooKeeperDescriptors(), member_->linked});
+  if (!port.ok()) return InFlag("listen-zookeeper", port.status());
+  zookeeper_ = *std::move(port);
+  return Status::Ok();
+}
+
+// The same of what is left: each blocked query has a connection.
+std::size_t Serving::ConsulDescriptors() const {
+  return consul::Port::IsWanted(config_) ? (descriptors_.client_connections - ZooKeeperDescriptors()) * 3 / 4 : 0;
+}
+
+Status Serving::OpenConsul() {
+  if (!consul::Port::IsWanted(config_)) return Status::Ok();
+  Result<std::unique_ptr<consul::Port>> port = consul::Port::Open(
+      {config_, member_->host, *metered_, reactor_, executor_, clock_, random_, ConsulDescriptors(), member_->linked});
+  if (!port.ok()) return port.status();
+  consul_ = *std::move(port);
+  return Status::Ok();
+}
+
+void Serving::TakePulse() {
+  pulse_.emplace(health::Pulse::Sources{config_, member_->host.group(), member_->host.backend(), member_->transport,
+                                        member_->node.transport, member_->memory, member_->node.disk, clock_,
+                                        *reactors_, meter_, *recovery_, descriptors_.client_connections,
+                                        member_->out_of_room});
+  fronts_.admin.ServeVitals([this] { return health::EncodeVitals(pulse_->All()); });
+  fronts_.etcd.ServeVitals([this] { return health::EncodeVitals(pulse_->AllForAnybody()); });
+}
+
+MetricsSources Serving::Sources() {
+  return {config_.self,
+          member_->host.group(),
+          member_->host.feature_level(),
+          member_->transport,
+          member_->node.log,
+          machine(),
+          config_.quota_bytes,
+          [this] { return leaders_.count(); },
+          peer_times_,
+          *frontend_,
+          *recovery_,
+          *across_,
+          *reactors_,
+          [this] { return pulse_->Own(); },
+          [this] {
+            return (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
+                   entrances_->Metrics();
+          }};
+}
+
+// The addresses are taken; nobody is accepted yet.
+Status Serving::Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
+                     net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
+                     const std::shared_ptr<env::TlsContext>& tls) {
+  if (addresses.empty()) return Status::Ok();
+  *out = std::make_unique<net::Listener>(reactor_, limits, grpc, http);
+  for (const ClientAddress& address : addresses) {
+    const Result<std::uint16_t> port = (*out)->Bind(address.at.host, address.at.port, address.tls ? tls : nullptr);
+    if (!port.ok()) return InFlag(flag, port.status());
+  }
+  return Status::Ok();
+}
+
+}  // namespace quorate::server

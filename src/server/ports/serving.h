@@ -1,0 +1,119 @@
+// Serving: all that a member shows to clients and operators: its ports, the frontends and edges behind them, its
+// metrics and its vitals.
+//
+// Owned by Node, which calls its methods in the order in which they stand. Thread rule: the home thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "env/posix/asio_executor.h"
+#include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
+#include "frontend/etcd/auth/jwt.h"
+#include "frontend/etcd/etcd_frontend.h"
+#include "net/listener.h"
+#include "server/consul/port.h"
+#include "server/databases/drivers.h"
+#include "server/databases/recovery_report.h"
+#include "server/health/pulse.h"
+#include "server/metrics/leader_count.h"
+#include "server/metrics/metered_backend.h"
+#include "server/metrics/peer_times.h"
+#include "server/ports/admin.h"
+#include "server/ports/front.h"
+#include "server/ports/probe_port.h"
+#include "server/process/descriptors.h"
+#include "server/reactors/reactors.h"
+#include "server/spaces/across_service.h"
+#include "server/spaces/doors/doors.h"
+#include "server/spaces/doors/entrances.h"
+#include "server/spaces/fleet_node.h"
+#include "server/zookeeper/port.h"
+
+namespace quorate::server {
+
+class Serving {
+ public:
+  struct Running {  // the member; all of it outlives this
+    host::GroupHost& host;
+    spaces::FleetNode& spaces;
+    env::TcpTransport& transport;
+    const env::PeerMemory& memory;
+    host::NodeServices node;
+    std::function<std::set<ReplicaId>()> linked;
+    std::function<bool()> out_of_room;
+  };
+
+  Serving(const ServeConfig& config, std::size_t edges, const DescriptorPlan& descriptors, env::AsioExecutor& executor,
+          net::Reactor& reactor)
+      : config_(config), edges_(edges), descriptors_(descriptors), executor_(executor), reactor_(reactor) {}
+
+  Status ReadFiles();  // that its flags name
+  Status Bind();       // probes are answered from here on, with what Say has said
+  void Say(const std::string& words) { fronts_.admin.Say(words); }
+  Status Open(Running member);
+  env::TransportListener& listener() { return pulse_->listener(); }  // in front of group 1
+  Status StartDrivers();
+  void Announce() const;
+
+  Reactors& reactors() { return *reactors_; }
+  void Look(std::uint64_t now);  // about every 100 ms
+  void NoteJoiner(const HostPort& peer);
+  std::vector<std::string> Troubles() const { return entrances_->Troubles(); }
+
+  void EndDrivers();
+  void Close();  // REQUIRES that the reactors were stopped
+
+ private:
+  Status Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
+              net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
+              const std::shared_ptr<env::TlsContext>& tls = nullptr);
+  void OpenFronts();
+  Status OpenZooKeeper();
+  Status OpenConsul();
+  std::size_t ZooKeeperDescriptors() const;
+  std::size_t ConsulDescriptors() const;
+  void TakePulse();
+  MetricsSources Sources();
+  coord::Machine& machine() const { return member_->host.machine(); }
+
+  const ServeConfig& config_;
+  const std::size_t edges_;
+  const DescriptorPlan descriptors_;
+  env::AsioExecutor& executor_;
+  net::Reactor& reactor_;
+  env::PosixClock clock_;
+  env::OsRandom random_;
+  std::optional<Running> member_;
+  std::optional<spaces::AcrossService> across_;
+  LeaderCount leaders_;
+  PeerTimes peer_times_;
+  Meter meter_{clock_.MonotonicNs()};
+  std::optional<MeteredBackend> metered_;  // what the frontend sees of the host's backend
+  std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
+  std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
+  std::shared_ptr<env::TlsContext> client_tls_;
+  std::unique_ptr<spaces::Entrances> entrances_;
+  std::optional<spaces::Doors> doors_;
+  std::optional<RecoveryReport> recovery_;
+  std::optional<health::Pulse> pulse_;
+  std::unique_ptr<Admin> admin_;
+  std::optional<Drivers> drivers_;
+  std::optional<ProbePort> probes_;
+  struct {
+    Front etcd;
+    Front admin;
+    Front probes;
+  } fronts_;
+  std::unique_ptr<net::Listener> etcd_;
+  std::unique_ptr<net::Listener> admin_listener_;
+  std::unique_ptr<net::Listener> probe_listener_;
+  std::unique_ptr<zookeeper::Port> zookeeper_;
+  std::unique_ptr<consul::Port> consul_;
+  std::optional<Reactors> reactors_;  // last: its threads end before anything else does
+};
+
+}  // namespace quorate::server
