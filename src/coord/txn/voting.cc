@@ -29,6 +29,8 @@ Rehearsed RehearseFenced(const TxnRequest& request, bool succeeded, const Execut
   for (const Change& change : rehearsed.branch.changes) {
     writes.ranges.emplace_back(change.key, change.erases ? change.value_or_end : std::string_view());
   }
+  // The other parts write under its tokens: they must hold. The empty key meets no guard.
+  if (writes.ranges.empty()) writes.ranges.emplace_back();
   if (Status may = run.state.fencing.Admit(run.envelope, std::move(writes)); !may.ok()) return {std::move(may)};
   return rehearsed;
 }
