@@ -244,6 +244,14 @@ std::vector<const toml::table*> StepsOfKind(Reader& reader, std::string_view kin
   return tables;
 }
 
+constexpr std::string_view kKeySteps[] = {"compare", "get", "delete", "put"};  // in the order in which they run
+
+bool NamesDefault(Reader& reader) {
+  const auto names = [&reader](const toml::table* step) { return reader.Text(*step, "space") == "default"; };
+  return std::ranges::any_of(kKeySteps,
+                             [&](auto kind) { return std::ranges::any_of(StepsOfKind(reader, kind), names); });
+}
+
 // The keys of the space that has the ledger need no vote: they are written with the decision.
 void TakeLedgersKeys(const std::string& own, Steps* steps) {
   const auto space = FindSpace(*steps, own);
@@ -281,10 +289,10 @@ Result<std::vector<DatabaseConfig>> ReadDatabases(const std::string& path) {
 Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfig>& databases, const std::string& own) {
   Result<Reader> reader = Reader::Open(path);
   if (!reader.ok()) return reader.status();
-  const std::string unnamed = own.empty() && !databases.empty() ? "default" : own;
+  const std::string unnamed = own.empty() && (!databases.empty() || NamesDefault(*reader)) ? "default" : own;
   Steps steps;
   reader->OnlyThese(reader->table(), {"compare", "get", "put", "delete", "statement", "space"});
-  for (const std::string_view kind : {"compare", "get", "delete", "put"}) {
+  for (const std::string_view kind : kKeySteps) {
     for (const toml::table* const table : StepsOfKind(*reader, kind)) {
       if (kind == "get" && !databases.empty()) reader->Wrong(*table, "a get is for spaces alone, without --databases");
       ReadKeyStep(*reader, kind, *table, PartOf(*reader, *table, unnamed, &steps));

@@ -15,7 +15,7 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "process"))
 
-from cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, run  # noqa: E402
+from cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, run, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("QUORATE_BUILD", pathlib.Path(QUORATE).parent))
 WORK = ROOT / "build/client_library"
@@ -63,6 +63,8 @@ def the_page_s_program_runs_with_the_installed_library():
         assert done(locks, cluster.endpoints) == page("text")[1]
         for space in ("eu", "us"):
             done(QUORATE, "space", "create", space, "--endpoints", cluster.endpoints, "--timeout", "60")
+            ready = [QUORATE, "locks", "run", "ready", "--space", space, "--endpoints", cluster.endpoints, "--", "true"]
+            wait_for("its feature level", lambda: subprocess.run(ready, capture_output=True, check=True, timeout=PATIENCE_SECONDS))
         assert done(across, cluster.endpoints) == page("text")[2]
 
 

@@ -162,7 +162,7 @@ def the_sum_never_changes_and_nothing_stays_held():
 def a_space_without_a_quorum_holds_up_only_its_own():
     with Bank(3) as bank:
         bank.open_spaces()
-        bank.create("lone", "--nodes", "n3")
+        bank.create("lone", "--on", "n3")
         bank.wait_for_transactions("eu", "lone")
         bank.wait_until_nothing_is_held()
         bank.members[2].kill()
@@ -170,7 +170,7 @@ def a_space_without_a_quorum_holds_up_only_its_own():
         request = {"id": new_id(), "parts": [part(name, put("k", "together")) for name in ("eu", "lone")]}
         refused = bank.once("dtx/run", request)
         assert "lone" in refused["message"], refused
-        assert bank.get("eu", "k") == "before" and bank.run(part("eu", put("k", "others")), part("us", put("k", "others")))["succeeded"]
+        assert bank.get("eu", "k") == "before" and bank.transact(part("eu", put("k", "others")), part("us", put("k", "others")))["succeeded"]
         assert "lone did not say what it holds" in bank.quorate("dtx", "ls", check=False).stderr
         bank.members[2].start()
         assert bank.read("k", ["eu", "lone"]) == ["others", None]

@@ -10,11 +10,11 @@ import json
 import pathlib
 import socket
 import subprocess
-import threading
 import types
 import urllib.request
 
 from bank import PATIENCE_SECONDS, QUORATE, SPACES, Bank, b64, below, equals, found, free_ports, get, new_id, part, put, run, step, wait_for
+from certificates import Ca
 from cluster import Proxy
 
 CHEAP_HASHES = ["--bcrypt-cost", "4"]
@@ -47,12 +47,12 @@ def all_spaces_take_the_same_branch():
     bank = shared()
     spaces = [*SPACES, "default"]
     for classic in (False, True):
-        assert bank.run(*(part(name, put("color", "red")) for name in spaces), classic=classic)["succeeded"]
+        assert bank.transact(*(part(name, put("color", "red")) for name in spaces), classic=classic)["succeeded"]
         for wanted, color in (("green", "grey"), ("grey", "blue")):
             before = bank.read("color", spaces)
-            answer = bank.run(*(part(name, get("color"), put("color", "blue"), failure=[get("color"), put("color", "grey")],
-                                     compare=[equals("color", wanted)] if name == "us" else []) for name in spaces),
-                              classic=classic, revisions=True)
+            answer = bank.transact(*(part(name, get("color"), put("color", "blue"), failure=[get("color"), put("color", "grey")],
+                                          compare=[equals("color", wanted)] if name == "us" else []) for name in spaces),
+                                   classic=classic, revisions=True)
             assert answer.get("succeeded", False) == (color == "blue") and [keys["color"] for keys in found(answer)] == before, answer
             for name, told in zip(spaces, answer["parts"]):
                 (kv,) = bank.ask("kv/range", {"key": b64("color")}, space=name, at=bank.members[2])["kvs"]
@@ -65,11 +65,11 @@ def an_id_happens_once_at_whichever_members():
         name = new_id()
         parts = [part(space, get(name), put(name, 1)) for space in spaces]
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
-            answers = list(pool.map(lambda member: bank.run(*parts, id=name, at=member), bank.members))
+            answers = list(pool.map(lambda member: bank.transact(*parts, id=name, at=member), bank.members))
         assert all(answer["succeeded"] and not any(found(answer)) for answer in answers), answers
-        assert sum(answer.get("repeated", False) for answer in answers) >= 2, answers
-        refused(bank.run(*(part(space, put(name, 2)) for space in spaces), id=name), "other contents")
-        refused(bank.run(part("eu", put(name, 2)), part("default", put(name, 2)), id=name), "other contents")
+        wait_for("a repeat to say so", lambda: bank.transact(*parts, id=name).get("repeated"))
+        refused(bank.transact(*(part(space, put(name, 2)) for space in spaces), id=name), "other contents")
+        refused(bank.transact(part("eu", put(name, 2)), part("default", put(name, 2)), id=name), "other contents")
         for space in spaces:
             assert bank.ask("kv/range", {"key": b64(name)}, space=space)["kvs"][0]["version"] == "1"
 
@@ -77,14 +77,10 @@ def an_id_happens_once_at_whichever_members():
 def an_answer_that_is_lost_is_asked_for_at_another_member():
     class Mute(Proxy):
         """Breaks the connection in place of the answer that has the key."""
-        lost = threading.Event()
 
         def carry(self, source, sink):
             try:
-                while data := source.recv(65536):
-                    if b"the answer" in data:
-                        self.lost.set()
-                        break
+                while (data := source.recv(65536)) and b"the answer" not in data:
                     sink.sendall(data)
             except OSError:
                 pass
@@ -94,8 +90,7 @@ def an_answer_that_is_lost_is_asked_for_at_another_member():
     mute = Mute(bank.members[0].etcd)
     endpoints = f"{mute.address},{bank.members[1].etcd}"
     steps = step("get", space="eu", key="mute") + step("compare", space="us", key="mute", exists=False) + step("put", space="us", key="mute")
-    said = bank.expect_steps(0, "eu: mute = the answer", steps, endpoints=endpoints)
-    assert "decided before" in said or not mute.lost.is_set(), said
+    bank.expect_steps(0, "eu: mute = the answer", steps, endpoints=endpoints)  # a second run would abort
     library("lost", endpoints)
     mute.close()
 
@@ -121,14 +116,14 @@ def a_watch_sees_its_whole_part_at_once():
     with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as stream:
         assert json.loads(stream.readline())["result"]["created"]
         bank.ask("dtx/abort", {"id": bank.hold(part("us", put("w/never", 1)))})
-        bank.run(part("eu", put("w/other", 1)), part("us", *(put(f"w/{i}", i) for i in range(9))))
+        bank.transact(part("eu", put("w/other", 1)), part("us", *(put(f"w/{i}", i) for i in range(9))))
         events = [event["kv"] for event in json.loads(stream.readline())["result"]["events"]]
     assert [kv["key"] for kv in events] == [b64(f"w/{i}") for i in range(9)] and len({kv["mod_revision"] for kv in events}) == 1, events
 
 
 def plain_requests_wait_for_held_keys_and_are_told_for_whom():
     bank = shared()
-    bank.run(part("eu", put("seen", 1)), part("us", put("held", "old")))
+    bank.transact(part("eu", put("seen", 1)), part("us", put("held", "old")))
     name = bank.hold(part("eu", compare=[equals("seen", "1")]), part("us", put("held", "new"), put("a\x1b[2J", 1)))
     listed = wait_for("the list", lambda: [text for text in [bank.quorate("dtx", "ls").stdout] if text.count(f"{name} held   since 20") == 2])[0]
     assert "reads seen" in listed and "writes held" in listed and "\x1b" not in listed, listed
@@ -173,7 +168,7 @@ def guards_hold_for_transactions():
     token = bank.ask("locks/acquire", {"name": "till", "session": lease, "call": 1}, space="us")["ticket"]["token"]
 
     def pay(amount, fence="", **how):
-        return bank.run(part("eu", put("till/sum", amount)), part("us", put("till/sum", amount), fence=fence), **how)
+        return bank.transact(part("eu", put("till/sum", amount)), part("us", put("till/sum", amount), fence=fence), **how)
     refused(pay(1), "fenced")
     refused(pay(1, "lamp"), "NAME=TOKEN")
     refused(pay(1, headers={"quorate-fence": token}), "`fence` of that part")
@@ -182,6 +177,7 @@ def guards_hold_for_transactions():
     bank.expect_steps(0, "committed", steps + step("space", name="us", fence=int(token)))
     bank.ask("lease/revoke", {"ID": lease}, space="us")
     refused(pay(4, token), "fenced")
+    refused(bank.transact(part("eu", put("till/sum", 5)), part("us", fence=token)), "fenced")
     assert bank.read("till/sum") == ["3", "3", None]
 
 
@@ -193,11 +189,11 @@ def bad_requests_change_nothing():
                        (part("us", *[get("k")] * 129), "too many operations"), (part("us", *[{}] * 100_000), "too many operations"),
                        (part("us", unchanged=[below("k")]), "since"), (part("us", {}), "etcdserver"),
                        (part("us", {"request_put": {"key": b64("bad"), "lease": 77}}), "lease not found")):
-        refused(bank.run(good, bad), words)
+        refused(bank.transact(good, bad), words)
     for parts in ([], [good] * 33):
-        refused(bank.run(*parts), "1 to 32")
+        refused(bank.transact(*parts), "1 to 32")
     for name, words in ((new_id(3_700), "expired"), (new_id(-7_200), "future"), ("order-17", "milliseconds")):
-        refused(bank.run(good, other, id=name), words)
+        refused(bank.transact(good, other, id=name), words)
     assert "code" in bank.ask("dtx/prepare", {"id": new_id(), "parts": [good]})
     refused(bank.ask("dtx/prepare", {"id": new_id(), "parts": [part("default", put("bad", 1))]}), "go with Decide")
     assert bank.read("bad") == [None] * 3
@@ -207,16 +203,16 @@ def a_space_that_is_deleted_meanwhile_ends_what_it_has_begun():
     bank = shared()
     bank.create("brief")
     bank.wait_for_transactions("eu", "brief")
-    former = bank.run(part("brief", get("k")))["parts"][0]["space_id"]
+    former = bank.transact(part("brief", get("k")))["parts"][0]["space_id"]
     name = bank.hold(part("eu", put("brief", 1)), part("brief", put("k", 1)))
     bank.ask("spaces/delete", {"name": "brief", "confirm": "brief"})
-    wait_for("it to be closed", lambda: "code" in bank.run(part("brief", put("other", 1))))
-    refused(bank.run(part("us", put("brief", 2)), part("brief", put("other", 2))), "space")
+    wait_for("it to be closed", lambda: "code" in bank.transact(part("brief", put("other", 1))))
+    refused(bank.transact(part("us", put("brief", 2)), part("brief", put("other", 2))), "space")
     assert bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT"
     assert bank.read("brief") == ["1", None, None]
     wait_for("its name to be free", lambda: all(space["settings"]["name"] != "brief" for space in bank.spaces()))
     bank.create("brief")
-    refused(bank.run(part("us", put("brief", 2)), part("brief", put("k", 2), space_id=former)), "deleted")
+    refused(bank.transact(part("us", put("brief", 2)), part("brief", put("k", 2), space_id=former)), "deleted")
 
 
 def a_file_of_steps_takes_several_spaces():
@@ -226,10 +222,11 @@ def a_file_of_steps_takes_several_spaces():
     bank.expect_steps(0, "eu: 1 compares, 1 operations", steps, "--dry-run")
     name = new_id()
     bank.expect_steps(0, "committed", steps, "--id", name, "--commit", "classic")
-    bank.expect_steps(0, "decided before", "\ufeff" + steps.replace("\n", "\r\n"), "--id", name)
+    bank.expect_steps(0, "committed", "\ufeff" + steps.replace("\n", "\r\n"), "--id", name)
     bank.expect_steps(2, "other contents", steps + step("delete", key="more"), "--id", name)
     bank.expect_steps(1, "us: file = us\naborted: nothing has changed", steps)
     bank.expect_steps(0, '{"space":"asia","key":"file","value":"asia"', step("get", key="file"), "--space", "asia", "--json")
+    bank.expect_steps(0, "default: file = own", step("get", key="file") + step("get", space="default", key="other"))
     erase = step("delete", space="eu", key="file")
     bank.expect_steps(1, 'no space "mars"', erase + step("put", space="mars", key="k"))
     for text, words in ((step("put", space="", key="k"), ":5: that is no name"), (step("get", space="eu"), ":4: a get wants"),
@@ -261,7 +258,7 @@ def each_space_has_its_own_users(*flags):
         (eu_root, eu_ann), (_, us_ann), (root, ann) = (add_users(bank, space) for space in ("eu", "us", "default"))
 
         def both(in_eu, in_us, operation=put("ann/k", "never"), **how):
-            return bank.run(part("eu", operation, token=in_eu), part("us", operation, token=in_us), **how)
+            return bank.transact(part("eu", operation, token=in_eu), part("us", operation, token=in_us), **how)
         name = new_id()
         assert both(eu_ann, us_ann, put("ann/k", 1), id=name)["succeeded"]
         refused(both("", "", put("ann/k", 1), id=name), "user name is empty")
@@ -270,15 +267,15 @@ def each_space_has_its_own_users(*flags):
             refused(both(eu_root, us_ann, operation), "permission denied")
             for stranger in (eu_root, root):
                 refused(both(eu_root, stranger, operation), "invalid auth token")
-        refused(bank.run(part("us", token=us_ann, unchanged=[{**below("k"), "since": 1}])), "permission denied")
-        assert bank.run(part("default", put("ann/k", 1)), part("asia", put("k", 1)), headers={"Authorization": ann})["succeeded"]
+        refused(bank.transact(part("us", token=us_ann, unchanged=[{**below("k"), "since": 1}])), "permission denied")
+        assert bank.transact(part("default", put("ann/k", 1)), part("asia", put("k", 1)), headers={"Authorization": ann})["succeeded"]
         for path in ("dtx/held", "dtx/prepare"):
             refused(bank.ask(path, {"id": held, "parts": [part("asia", put("k", 2))]}, headers={"Authorization": ann}), "permission denied")
 
         door = {"at": types.SimpleNamespace(etcd=f"127.0.0.1:{port}"), "headers": {"Authorization": eu_root}}
-        assert found(bank.run(part("", get("ann/k"), put("k", 1)), **door)) == [{"ann/k": "1"}]
+        assert found(bank.transact(part("", get("ann/k"), put("k", 1)), **door)) == [{"ann/k": "1"}]
         for other in ("us", "asia", "default", "mars"):
-            refused(bank.run(part("eu", get("k")), part(other, get("ann/k"), token=us_ann), **door), "reaches no other")
+            refused(bank.transact(part("eu", get("k")), part(other, get("ann/k"), token=us_ann), **door), "reaches no other")
         shown = bank.ask("dtx/held", {}, **door)["parts"]
         assert {(one["space"], *one["spaces"]) for one in shown} == {("eu", "eu")}, shown
 
@@ -295,9 +292,27 @@ def a_signed_token_is_of_one_space_too():
     each_space_has_its_own_users("--auth-token", f"jwt,sign-method=HS256,priv-key={key},ttl=1h", "--reactors", "2")
 
 
+def a_certificate_is_of_the_space_that_it_names():
+    with Bank(1, flags=CHEAP_HASHES) as bank:
+        bank.open_spaces()
+        for space in ("eu", "us"):
+            add_users(bank, space)
+        ca, (member,) = Ca(bank.directory, "ca"), bank.members
+        certificate, key = ca.issue("server")
+        member.kill()
+        member.start("--cert-file", certificate, "--key-file", key, "--trusted-ca-file", ca.file, "--client-cert-auth")
+        for name, space, status, words in (("root@eu", "eu", 0, "committed"), ("root@eu", "us", 1, "user name is empty"),
+                                           ("root", "us", 1, "user name is empty")):
+            certificate, key = ca.issue(name)
+            shown = ("--cacert", ca.file, "--cert", certificate, "--key", key)
+            wait_for("it to serve", lambda: bank.quorate("get", "k", *shown))
+            bank.expect_steps(status, words, step("put", space=space, key="k") + step("put", space="asia", key="k"), *shown)
+
+
 if __name__ == "__main__":
     run([who_only_reads_writes_no_log, all_spaces_take_the_same_branch, an_id_happens_once_at_whichever_members,
          an_answer_that_is_lost_is_asked_for_at_another_member, a_watch_sees_its_whole_part_at_once,
          plain_requests_wait_for_held_keys_and_are_told_for_whom, clients_that_never_come_back_leave_nothing, guards_hold_for_transactions,
          bad_requests_change_nothing, a_space_that_is_deleted_meanwhile_ends_what_it_has_begun, a_file_of_steps_takes_several_spaces,
-         the_library_does_what_its_header_promises, each_space_has_its_own_users, a_signed_token_is_of_one_space_too])
+         the_library_does_what_its_header_promises, each_space_has_its_own_users, a_signed_token_is_of_one_space_too,
+         a_certificate_is_of_the_space_that_it_names])

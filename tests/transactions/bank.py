@@ -72,11 +72,11 @@ class Bank(Fleet):
         """The same through changes of leaders, which a busy machine brings."""
         return wait_for(path, lambda: [told for told in [self.once(path, body, **how)] if told.get("code") != UNAVAILABLE])[0]
 
-    def run(self, *parts, at=None, space=None, headers=None, **request):
+    def transact(self, *parts, at=None, space=None, headers=None, **request):
         return self.ask("dtx/run", {"id": new_id(), "parts": parts, **request}, at=at, space=space, headers=headers)
 
     def read(self, key, spaces=SPACES):
-        return [keys.get(key) for keys in found(self.run(*(part(name, get(key)) for name in spaces)))]
+        return [keys.get(key) for keys in found(self.transact(*(part(name, get(key)) for name in spaces)))]
 
     def hold(self, *parts, limit_ms=3_600_000):
         """As a program with databases does between its two phases. Gives the id."""
@@ -95,7 +95,7 @@ class Bank(Fleet):
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def expect_steps(self, status, words, *arguments, **how):
-        program = self.start_steps(*arguments, **how)
+        program = self.start_steps(*arguments, "--limit", "100", **how)
         said = program.communicate(timeout=PATIENCE_SECONDS)[0]
         assert program.returncode == status and words in said, (program.returncode, said)
         return said

@@ -13,6 +13,7 @@ import sys
 import time
 
 import databases
+from across_faults_test import spaces_and_databases_commit_together
 from shop import PATIENCE_SECONDS, START, EtcdCluster, Proxy, Shop, run, statement, wait_for
 
 TRANSFERS = 40
@@ -156,4 +157,5 @@ if __name__ == "__main__":
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
     run([all_or_nothing, an_id_happens_once, an_etcd_is_as_good_a_store, what_is_wrong_in_a_file_is_named_with_its_line,
-         a_dry_run_and_what_cannot_be_done_change_nothing, programs_members_and_databases_that_die_leave_nothing_in_doubt])
+         a_dry_run_and_what_cannot_be_done_change_nothing, spaces_and_databases_commit_together,
+         programs_members_and_databases_that_die_leave_nothing_in_doubt])
