@@ -76,6 +76,13 @@ TEST(CommandBytes, OfSpacesNeverChange) {
   EXPECT_TRUE(ends(FollowFleet{"r"}, "\x3f\1r"));
 }
 
+std::vector<std::pair<CommandBody, std::string>> GoldenTransactionBodies() {
+  return {{PreparePart{"t", std::make_shared<const TxnRequest>(), {{"a", "b", 3}}}, "460174000000010161016206"},
+          {SettleParts{"s"}, "470173"},
+          {ForgetOutcomes{3}, "4803"},
+          {SetGate{3, 4}, "490304"}};
+}
+
 std::vector<std::pair<CommandBody, std::string>> GoldenZnodeBodies() {
   const Acl acl{{3, {"s", "i"}}};
   const ZnodeOp op{ZnodeOp::Type::kSetAcl, "/", "d", true, -1, acl, Lifetime::kTtl, false, 9, ZnodeCode::kBadArguments};
@@ -143,6 +150,7 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   EXPECT_EQ(encode(EndWaits{}), plain + "2e");
   EXPECT_EQ(encode(ChangeConsul{"o", 3}), plain + "78016f03");
   EXPECT_EQ(encode(EndDeadlock{{3, 4}}), plain + "2f020304");
+  for (const auto& [body, hex] : GoldenTransactionBodies()) EXPECT_EQ(encode(body), plain + hex);
   for (const auto& [body, hex] : GoldenZnodeBodies()) EXPECT_EQ(encode(body), plain + hex);
   EXPECT_EQ(encode(FullTxn()),
             plain +

@@ -14,6 +14,7 @@
 #include "coord/consul/operations.h"
 #include "coord/machine_test_util.h"
 #include "coord/space/rows.h"
+#include "coord/txn/messages.h"
 
 namespace quorate::coord {
 namespace any {
@@ -227,6 +228,18 @@ inline consul::Operation ConsulOperation() {
       Pack(consul::Mark{})};
   return {static_cast<consul::Verb>(verb < 0 ? 1 : verb > 16 ? verb + 15 : verb), records[*rc::gen::inRange(0, 7)]};
 }
+inline CommandBody TransactionBody() {
+  const across::AttemptId attempt{ReplicaId(1), Incarnation(1), *rc::gen::inRange<std::uint64_t>(1, 3)};
+  const auto way = static_cast<across::Way>(*rc::gen::inRange(1, 6));
+  const across::Move move{static_cast<across::Move::Verb>(*rc::gen::element(4, 4, 4, 1, 2, 3, 5, 9)),
+                          static_cast<across::Stage>(*rc::gen::element(2, 2, 3, 4, 9))};
+  const int which = *rc::gen::inRange(0, 8);
+  if (which == 7) return SetGate{1, *rc::gen::element<std::uint64_t>(0, 3'000)};
+  if (which == 6) return ForgetOutcomes{attempt.number + 1};
+  if (which >= 3) return SettleParts{Encode(std::vector<across::Step>{{attempt, move}})};
+  return PreparePart{Encode(across::Terms{attempt, way, {GroupId(1)}, Key(), attempt.number, 0, which == 0}),
+                     std::make_shared<const TxnRequest>(Txn(1))};
+}
 inline Envelope Sender() {
   Envelope envelope;
   if (*rc::gen::inRange(0, 2) == 0) {
@@ -241,6 +254,7 @@ inline Envelope Sender() {
 inline CommandBody Body() {
   if (*rc::gen::inRange(0, 30) == 29) return consul::CommandOf({ConsulOperation()});
   if (*rc::gen::inRange(0, 20) == 19) return SpaceBody();
+  if (*rc::gen::inRange(0, 12) == 11) return TransactionBody();
   switch (*rc::gen::inRange(0, 28)) {
     case 25:
     case 26:
