@@ -346,8 +346,8 @@ std::vector<SeededBug> ZnodeBugs() {
 
 std::vector<SeededBug> SharedBugs() {
   std::vector<SeededBug> bugs = HostBugs();
-  for (auto* list :
-       {&FleetBugs, &KeyspaceBugs, &StoreBugs, &LockBugs, &ZooKeeperSessionBugs, &ZnodeBugs, &ConsulBugs}) {
+  for (auto* list : {&FleetBugs, &TransactionBugs, &KeyspaceBugs, &StoreBugs, &LockBugs, &ZooKeeperSessionBugs,
+                     &ZnodeBugs, &ConsulBugs}) {
     for (SeededBug& bug : list()) bugs.push_back(std::move(bug));
   }
   return bugs;

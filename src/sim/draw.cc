@@ -77,7 +77,7 @@ void Set(T& field, const std::optional<std::uint64_t>& value, std::uint64_t scal
 }
 
 bool NeedsOrder(const RunOptions& options) {
-  return TraitsOf(options.protocol).needs_fifo_links || options.scenario.spaces.high != 0;
+  return TraitsOf(options.protocol).needs_fifo_links || options.scenario.has_spaces();
 }
 
 // What the scenario fixes. It draws from a stream of its own: what it leaves open is as without it.
@@ -85,7 +85,7 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
   const Scenario& scenario = options.scenario;
   SeededRandom random = SeededRandom::ForPurpose(options.seed, "scenario");
   if (!scenario.members.empty()) cluster.members = random.Pick(scenario.members);
-  cluster.spaces = scenario.spaces.high != 0;
+  cluster.spaces = scenario.has_spaces();
   cluster.by_table = scenario.by_table || cluster.spaces;
   if (scenario.small_steps) DrawSmallSteps(random, cluster.storage);
   if (scenario.quota_kib) {

@@ -70,7 +70,11 @@ void Monitor::OnExecuted(ReplicaId member, const consensus::Entry& entry, const 
   CompareState(member, machine);
   const auto* given = dynamic_cast<const coord::CommandOutcome*>(outcome);
   CHECK(given != nullptr) << "an executed entry without an outcome";
-  Report(model_.OnExecuted(member, entry, *given, now_ns));
+  if (of_a_space() && spaces().judge) {
+    spaces().judge(group_, member, entry, machine, *given);
+  } else {
+    Report(model_.OnExecuted(member, entry, *given, now_ns));
+  }
   if (entry.index <= executed_) return;
   executed_ = entry.index;
   spaces().OnFirstExecuted(group_, machine);

@@ -23,6 +23,7 @@
 #include "sim/nemesis.h"
 #include "sim/session_clients.h"
 #include "sim/trace/recorder.h"
+#include "sim/txn/clients.h"
 #include "sim/workload.h"
 #include "sim/zookeeper/clients.h"
 
@@ -58,6 +59,7 @@ class Simulation {
         zookeeper_(options.seed, options.scenario, cluster_),
         tenants_(options.seed, options.scenario, cluster_),
         consul_(options.seed, options.scenario, cluster_),
+        transactions_(options.seed, options.scenario, cluster_),
         churn_(options.seed, cluster_),
         nemesis_(DrawNemesis(options, random_), cluster_, churn_) {}
 
@@ -72,10 +74,11 @@ class Simulation {
     consul_.Start();
     collections_.Start();
     tenants_.Start();
+    transactions_.Start();
     churn_.Start();
     nemesis_.Start();
-    const bool calm =
-        cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && tenants_.Settle() && Settle() && Rest();
+    const bool calm = cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && tenants_.Settle() &&
+                      transactions_.Settle() && Settle() && Rest();
     if (calm) Judge();
     if (recorder_ != nullptr) EndTrace(cluster_.monitor().violations());
     return MakeReport();
@@ -96,6 +99,7 @@ class Simulation {
     const std::uint64_t now = cluster_.scheduler().now();
     for (const Violation& violation : violations) recorder_->OnViolation(now, violation);
     const std::string title = std::string(ProtocolName(options_.protocol)) + ", seed " + std::to_string(options_.seed) +
+                              (options_.scenario.classic ? ", classic commit" : "") +
                               (options_.bug.empty() ? "" : ", with the bug " + options_.bug);
     std::ofstream file(options_.trace, std::ios::binary);
     file << recorder_->Page(title, now);
@@ -104,6 +108,7 @@ class Simulation {
 
   bool Heal() {
     nemesis_.Stop();
+    transactions_.StopKilling();
     // A seed that was hard on its clients goes on longer: it has to show enough that went well.
     // An operator's change of the members comes to its end.
     for (std::uint64_t turn = 0; turn == 0 || (turn < kRecoveryTurnsMax && (!EnoughEffort() || churn_.busy()));
@@ -356,6 +361,7 @@ class Simulation {
   zookeeper::Clients zookeeper_;
   Tenants tenants_;
   consul::Clients consul_;
+  across::Clients transactions_;
   Churn churn_;
   Nemesis nemesis_;
   std::pair<std::uint64_t, std::uint64_t> good_asked_;      // operations of the clients, until they stopped

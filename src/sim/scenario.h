@@ -62,6 +62,7 @@ struct Scenario {
   std::optional<Span> gap_ms;                       // the longest time from one fault to the next
   std::optional<std::uint64_t> storm_permille;
 
+  bool has_spaces() const { return spaces.high != 0 || transactions.high != 0; }
   bool needs_flexible_quorums() const { return phase1_quorum != 0 || phase2_quorum != 0; }
 };
 

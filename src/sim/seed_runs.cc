@@ -70,6 +70,7 @@ std::string Command(const RunOptions& options, const std::set<std::uint64_t>& sk
   out << "quorate sim --protocol " << consensus::ProtocolName(options.protocol) << " --seed " << options.seed;
   if (options.scenario.name != Scenario().name) out << " --scenario " << options.scenario.name;
   if (!options.bug.empty()) out << " --bug " << options.bug;
+  if (options.scenario.classic) out << " --commit classic";
   if (options.canary) out << " --canary";
   if (!skipped.empty()) out << " --skip " << FormatNumbers(skipped);
   return out.str();

@@ -34,6 +34,7 @@ struct Flags {
   std::uint64_t jobs = ProcessorCount();
   std::string bug;
   bool canary = false;
+  std::string commit;
   std::string trace;
   bool list_bugs = false;
   bool list_scenarios = false;
@@ -106,6 +107,8 @@ void Declare(CLI::App& app, Flags& flags) {
       ->capture_default_str();
   app.add_flag("--canary", flags.canary, "falsify one answer: the run must fail, or the checkers are asleep");
   app.add_option("--bug", flags.bug, "switch a seeded bug on (needs a build of the `bugs` preset)");
+  app.add_option("--commit", flags.commit, "how transactions across spaces commit; alone it means their scenario")
+      ->check(CLI::IsMember({"one-round", "classic"}));
   app.add_option("--trace", flags.trace, "write the run as one HTML page to this file (one seed only)");
   app.add_flag("--list-bugs", flags.list_bugs, "the seeded bugs, where they come from and what catches them");
   app.add_flag("--list-scenarios", flags.list_scenarios, "the scenarios that are built in");
@@ -120,8 +123,10 @@ int Run(Flags& flags) {
   // A search goes through the protocols.
   const std::optional<consensus::Traits> traits =
       flags.find_bugs.empty() ? std::optional(TraitsOf(*protocol)) : std::nullopt;
+  if (!flags.commit.empty() && flags.scenario == Scenario().name) flags.scenario = "transactions";
   Result<std::vector<Scenario>> scenarios = ChooseScenarios(flags.scenario, traits);
   if (!scenarios.ok()) return Fail(scenarios.status().message());
+  for (Scenario& scenario : *scenarios) scenario.classic = flags.commit == "classic";
   const std::optional<SeedRange> range = ParseSeeds(flags);
   if (!range) return Fail("--seeds " + flags.seeds + ": write it as FIRST..LAST, for example 1..200");
   RunOptions run;

@@ -5,6 +5,7 @@
 
 #include "fleet/fleet.h"
 #include "fleet/remote/backends.h"
+#include "fleet/txn/transactions.h"
 #include "sim/member.h"
 #include "store/engine_memory/memory_store.h"
 
@@ -28,6 +29,7 @@ class FleetLife final : private fleet::CopiesObserver {
   Status Open(bool whole);
   fleet::Fleet& fleet() { return fleet_; }
   fleet::Backends& spaces() { return backends_; }
+  fleet::Transactions& transactions() { return transactions_; }
   coord::Backend& backend(GroupId space);
   bool installing();  // any copy
   void CheckInvariants();
@@ -41,6 +43,7 @@ class FleetLife final : private fleet::CopiesObserver {
   store::MemoryStore store_;
   fleet::Fleet fleet_;
   fleet::Backends backends_{fleet_};
+  fleet::Transactions transactions_{fleet_, backends_};
   std::map<GroupId, std::shared_ptr<coord::Backend>> asked_;
   bool open_ = false;
 };

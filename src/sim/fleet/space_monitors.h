@@ -7,6 +7,7 @@
 // Owned by group 1's Monitor, to which all report. Thread rule: one thread.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -29,6 +30,11 @@ class SpaceMonitors {
   };
 
   SpaceMonitors(TraceHash& trace, Monitor& first_group) : trace_(trace), first_group_(first_group) {}
+
+  // Where there is one, it sees what the copies of spaces execute, and sim/model does not.
+  std::function<void(GroupId, ReplicaId copy, const consensus::Entry&, const coord::Machine&,
+                     const coord::CommandOutcome&)>
+      judge;
 
   const std::map<GroupId, Watched>& all() const { return spaces_; }
   Monitor& Of(GroupId group) { return group == coord::kFleetGroup ? first_group_ : *spaces_.at(group).monitor; }

@@ -34,7 +34,9 @@ std::string CopyNames(const std::vector<ReplicaId>& copies) {
 
 Tenants::Tenants(std::uint64_t seed, const Scenario& scenario, Cluster& cluster)
     : seed_(seed),
-      count_(SeededRandom::ForPurpose(seed, "spaces").Between(scenario.spaces.low, scenario.spaces.high)),
+      count_(scenario.transactions.high != 0
+                 ? 0
+                 : SeededRandom::ForPurpose(seed, "spaces").Between(scenario.spaces.low, scenario.spaces.high)),
       cluster_(cluster),
       operator_(seed, {.spaces = count_}, cluster) {}
 

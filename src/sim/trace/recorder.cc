@@ -132,6 +132,11 @@ void Recorder::OnSnapshotLoaded(std::uint64_t now, ReplicaId member, LogIndex la
   Note(now, member, "snapshot", detail);
 }
 
+void Recorder::OnHeld(std::uint64_t from, std::uint64_t until, ReplicaId asker, const std::string& space,
+                      const std::string& way, const std::string& detail) {
+  Note(from, asker, "held", space + '\n' + way + '\n' + detail, until);
+}
+
 void Recorder::OnFault(std::uint64_t now, std::string_view kind) {
   Note(now, ReplicaId(), "fault", kind);
 }

@@ -35,6 +35,9 @@ class Recorder {
   void OnLeadership(std::uint64_t now, ReplicaId member, const consensus::Leadership& leadership);
   void OnExecuted(std::uint64_t now, ReplicaId member, const consensus::Entry& entry);
   void OnSnapshotLoaded(std::uint64_t now, ReplicaId member, LogIndex last);
+  // By a transaction across spaces, which `asker` runs in that `way`.
+  void OnHeld(std::uint64_t from, std::uint64_t until, ReplicaId asker, const std::string& space,
+              const std::string& way, const std::string& detail);
   void OnFault(std::uint64_t now, std::string_view kind);
   void OnViolation(std::uint64_t now, const Violation& violation);
 
@@ -56,7 +59,7 @@ class Recorder {
     std::uint64_t at_ns;
     std::uint64_t until_ns;
     std::uint8_t member;
-    Text kind;  // "started", "crashed", "paused", "executed", "snapshot", "link", "cut", "fault", "violation"
+    Text kind;  // "started", "crashed", "paused", "executed", "snapshot", "link", "cut", "fault", "violation", "held"
     Text detail;
   };
   struct Held {
