@@ -6,6 +6,7 @@ import signal
 import tempfile
 
 from servers import PATIENCE_SECONDS, Quorate, run, same, wait_for
+from certificates import Ca
 from discovery import Agent, Patient, becomes, checks_of, make_token, quorate, token_file
 
 
@@ -128,6 +129,28 @@ def clients_have_their_own_rights_and_not_the_agents():
             same((agent.data_dir / "agent.json").stat().st_mode & 0o77, 0)
 
 
+def a_definition_that_is_refused_keeps_no_other_alive():
+    with Quorate() as servers:
+        (file := servers.directory / "checks.json").write_text(json.dumps({"checks": [
+            {"name": "early", "service_id": "late", "ttl": "1m"}, {"name": "silent", "status": "passing", "ttl": "2s"}]}))
+        with Agent(servers, "--config-file", file) as agent:
+            becomes(agent, "host", "silent", "critical", "TTL expired")
+            wait_for("its complaint", lambda: "checks.json: check early" in agent.log_text())
+            agent.put("agent/service/register", {"Name": "late"}).good
+            becomes(agent, "host", "early", "critical")
+
+
+def it_speaks_tls_to_the_members():
+    with Quorate(start=False) as servers:
+        ca = Ca(servers.directory, "ca")
+        certificate, key = ca.issue("both")
+        servers.members[0].start("--cert-file", certificate, "--key-file", key, "--trusted-ca-file", ca.file)
+        with Agent(servers, "--cacert", ca.file, "--cert", certificate, "--key", key) as agent:
+            for value in (b"small", bytes(500_000)):
+                assert agent.put("kv/a", value).good
+                same(agent.get("kv/a?raw").body, value)
+
+
 def a_server_that_is_gone_costs_no_write():
     with Quorate() as servers, Quorate(2, start=False) as absent:
         with Agent(servers, "--servers", ",".join(member.address for member in absent.members)) as agent:
@@ -157,4 +180,5 @@ def locks_and_blocking_queries_outlive_each_server():
 if __name__ == "__main__":
     run([it_is_its_hosts_agent_and_passes_the_rest_on, local_checks_and_sessions_outlive_a_restart, sessions_and_services_end_with_the_host,
          files_are_registered_reloaded_and_withdrawn, files_as_people_write_them, clients_have_their_own_rights_and_not_the_agents,
-         a_server_that_is_gone_costs_no_write], slow=[locks_and_blocking_queries_outlive_each_server])
+         it_speaks_tls_to_the_members, a_server_that_is_gone_costs_no_write],
+        slow=[a_definition_that_is_refused_keeps_no_other_alive, locks_and_blocking_queries_outlive_each_server])

@@ -74,12 +74,12 @@ class Agent {
     RETURN_IF_ERROR(Bind());
     AwaitSignal();
     Status kept = Keep();  // before the first client, whose session needs the node
-    if (kept.code() == StatusCode::kAlreadyExists) return kept;
     listener_.Accept();
     LogInfo("serving Consul's API on " + arguments_.listen);
     manager.Ready();
     manager.Watch(executor_);
     for (;; kept = reloads_.empty() ? Keep() : Reload()) {
+      if (kept.code() == StatusCode::kAlreadyExists) return kept;
       if (std::exchange(trouble_, kept.message()) != kept.message() && !kept.ok()) LogWarn(trouble_);
       executor_.RunUntil([this] { return stops_ || !reloads_.empty(); }, kNsPerSecond);
       if (stops_) break;
@@ -113,16 +113,15 @@ class Agent {
   // Whatever is still to do.
   Status Keep() {
     if (!presence_.joined()) {
-      applied_ = false;
+      registrar_.Want(plan_.files);
       const Status joined = presence_.Join();
       if (!joined.ok()) return {joined.code(), "the node cannot be registered: " + joined.message()};
     }
     checks_.ReportAll();
-    if (!applied_) RETURN_IF_ERROR(registrar_.Apply(plan_.files));
-    applied_ = true;
+    Status applied = registrar_.Apply();
     if (!adopted_) RETURN_IF_ERROR(registrar_.Adopt(plan_.node.name, plan_.inherited));
     adopted_ = true;
-    return Status::Ok();
+    return applied;
   }
 
   Status Reload() {
@@ -130,7 +129,7 @@ class Agent {
     const Result<std::vector<Defined>> files = ReadDefinitions(arguments_.definitions);
     if (files.ok()) {
       plan_.files = *files;
-      applied_ = false;
+      registrar_.Want(plan_.files);
     }
     Status status =
         files.ok() ? Keep() : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
@@ -141,7 +140,7 @@ class Agent {
 
   const AgentArguments& arguments_;
   AgentPlan plan_;
-  bool applied_ = false, adopted_ = false, stops_ = false, drained_ = false;
+  bool adopted_ = false, stops_ = false, drained_ = false;
   std::string trouble_;  // that was logged last
   std::vector<Proxy::Answer> reloads_;
   env::AsioExecutor& executor_;

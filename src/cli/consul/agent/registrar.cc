@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "cli/output.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/texts.h"
 #include "server/consul/checks/target.h"
 
 namespace quorate::cli::consul {
@@ -18,27 +19,28 @@ std::vector<std::string> NamesInMemory(const Defined& defined) {
 
 }  // namespace
 
-Status Registrar::Apply(const std::vector<Defined>& files) {
-  // Noted first: what a crash leaves registered is still known to be a file's.
-  std::map<std::string, std::string> gone = memory_.from_files;
+void Registrar::Want(const std::vector<Defined>& files) {
+  to_register_.assign(files.begin(), files.end());
+  for (const auto& known : memory_.from_files) to_withdraw_.insert(known.first);
   for (const Defined& defined : files) {
     for (const std::string& name : NamesInMemory(defined)) {
-      gone.erase(name);
+      to_withdraw_.erase(name);
       memory_.from_files[name] = defined.token;
     }
   }
-  RETURN_IF_ERROR(memory_.Save());
+}
+
+Status Registrar::Apply() {
+  if (to_register_.empty() && to_withdraw_.empty()) return Status::Ok();
+  RETURN_IF_ERROR(memory_.Save());  // first: what a crash leaves registered is still known to be a file's
   Status failure;
-  const auto unreachable = [&failure](const Status& step) {
+  const auto reachable = [&failure] { return failure.code() != StatusCode::kUnavailable; };
+  const auto done = [&failure](const Status& step) {
     if (!step.ok()) failure = step;
-    return step.code() == StatusCode::kUnavailable;
+    return step.ok();
   };
-  for (const auto& one : gone) {
-    if (unreachable(Withdraw(one.first))) return failure;
-  }
-  for (const Defined& defined : files) {
-    if (unreachable(Register(defined))) return failure;
-  }
+  std::erase_if(to_withdraw_, [&](const std::string& name) { return reachable() && done(Withdraw(name)); });
+  std::erase_if(to_register_, [&](const Defined& defined) { return reachable() && done(Register(defined)); });
   return failure;
 }
 
@@ -52,7 +54,7 @@ Status Registrar::Register(const Defined& defined) {
 Status Registrar::Withdraw(const std::string& name) {
   const std::string kind = name.substr(0, name.find('/')), id = name.substr(name.find('/') + 1);
   const Question question =
-      servers_.Put("agent/" + kind + "/deregister/" + net::EscapePath(id), "", memory_.from_files[name]);
+      servers_.Put("agent/" + kind + "/deregister/" + frontend::consul::EscapeUrl(id), "", memory_.from_files[name]);
   const Status done = BodyOf(servers_.Await(question)).status();
   if (!done.ok()) {
     return {done.code(), Printable(name) + " cannot be deregistered: " + done.message()};
@@ -62,7 +64,8 @@ Status Registrar::Withdraw(const std::string& name) {
 }
 
 Status Registrar::Adopt(const std::string& node, const std::vector<Defined>& inherited) {
-  const Result<std::string> listed = BodyOf(servers_.Await(servers_.Get("health/node/" + net::EscapePath(node))));
+  const Result<std::string> listed =
+      BodyOf(servers_.Await(servers_.Get("health/node/" + frontend::consul::EscapeUrl(node))));
   RETURN_IF_ERROR(listed.status());
   frontend::consul::Input input(*listed);
   for (const frontend::consul::Value& json : input.root().Items()) {
