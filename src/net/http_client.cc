@@ -1,7 +1,6 @@
 #include "net/http_client.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include "env/posix/tcp_dial.h"
@@ -39,20 +38,6 @@ Result<std::string> RequestBytes(const HttpRequest& request, const env::HostPort
 }
 
 }  // namespace
-
-std::string EscapePath(std::string_view text) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF", kPlain = "-._~/";
-  std::string escaped;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (std::isalnum(byte) != 0 || kPlain.find(c) != std::string_view::npos) {
-      escaped += c;
-    } else {
-      escaped += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
-  return escaped;
-}
 
 struct HttpClient::Pool {
   struct Idle {

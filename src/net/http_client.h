@@ -32,9 +32,6 @@ struct HttpReply {
   bool whole = false;  // else the body was longer than was asked for, or broke off
 };
 
-// Every byte but letters, digits and "-._~/" as %XX.
-std::string EscapePath(std::string_view text);
-
 class HttpClient {
  public:
   struct Limits {

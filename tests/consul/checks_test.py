@@ -14,7 +14,8 @@ from discovery import LOOPBACK, Patient, becomes, checks_of, register
 
 
 def define(server, name, **how):
-    server.put("agent/check/register", {"Name": name, "Interval": "1s", "Timeout": "100s", **how}).good
+    check = {"Name": name, "Interval": "1s", "Timeout": "100s", **how}
+    wait_for("a leader to take it", lambda: server.put("agent/check/register", check).good is None)
 
 
 def expect(server, cases):
@@ -157,7 +158,8 @@ class Shared:
 
     def __init__(self, server, web):
         self.web, self.paths = web, [f"/{number}" for number in range(30)]
-        register(server, "far", Checks=[{"Name": path, "Definition": {"HTTP": web.url + path, "Interval": "1s"}} for path in self.paths])
+        checks = [{"Name": path, "Definition": {"HTTP": web.url + path, "Interval": "1s"}} for path in self.paths]
+        wait_for("a leader to take them", lambda: register(server, "far", Checks=checks))
 
     def among(self, members, code, status):
         self.web.answers = dict.fromkeys(self.paths, code)

@@ -14,7 +14,7 @@ LOOPBACK = ["--check-networks", "127.0.0.0/8"]
 
 
 def register(server, node, address="10.0.0.1", service=None, **more):
-    assert server.put("catalog/register", {"Node": node, "Address": address, "Service": service, **more}).good
+    return server.put("catalog/register", {"Node": node, "Address": address, "Service": service, **more}).good
 
 
 def register_many(server, name, count):

@@ -147,7 +147,7 @@ def behind_bind():
     behind(["named", "-g", "-4", "-n", "1", "-c"], """
         options {
             port %(quorate)d; listen-on port %(own)d { 127.0.0.1; }; query-source address 127.0.0.1;
-            pid-file none; session-keyfile none; dnssec-validation no;
+            pid-file none; session-keyfile none; dnssec-validation no; max-records-per-type 0;
         };
         controls { };
         zone "." { type hint; file "hints"; };

@@ -100,11 +100,12 @@ def a_live_consul_moves_under_running_clients():
             wait_for("it to follow", lambda: target.get("kv/doomed").code == 404 and target.get("kv/a/", token=token).good)
             clients.server = None
             wait_for("the clients to be held", lambda: len(clients.parked) == 2)
+            last = {path: source.get(path) for path in paths}
             wait_for("the switch", move.switch)
             new.token = old.token
             for path in paths:
-                same((path, without_hashes(target.get(path))), (path, without_hashes(source.get(path))))
-                assert target.get(path).index >= source.get(path).index, path
+                same((path, without_hashes(target.get(path))), (path, without_hashes(last[path])))
+                assert target.get(path).index >= last[path].index, path
             clients.server = target
             clients.go_on()
             assert old.token not in move.log.read_text()
@@ -158,6 +159,10 @@ def no_switch_while_consul_is_written_or_away_and_ttls_run_from_the_end():
             wait_for("its return", source.start().healthy)
             session = source.put("session/create", {"TTL": "10s"}).good["ID"]
             assert source.put(f"kv/lock?acquire={session}").good
+            wait_for("its copy", lambda: target.get(f"session/info/{session}").good)
+            younger = target.put("session/create", {"TTL": "10s"}).good["ID"]
+            wait_for("a whole TTL", lambda: source.put(f"session/renew/{session}") and not target.get(f"session/info/{younger}").good)
+            assert target.get(f"session/info/{session}").good
             wait_for("the switch", lambda: source.put(f"session/renew/{session}") and move.switch())
         same(target.get("kv/lock").good[0]["Session"], session)
         wait_for("the session's end", lambda: "Session" not in target.get("kv/lock").good[0])

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "cli/json.h"
 #include "cli/output.h"
+#include "frontend/consul/texts.h"
 #include "server/consul/checks/target.h"
 
 namespace quorate::cli::consul {
@@ -24,7 +25,7 @@ bool SaysNoSuchCheck(const std::string& words) {
 Question ReportOf(const Servers& servers, const std::string& check, const server::consul::Verdict& verdict,
                   const std::string& token) {
   const std::string body = JsonObject().Add("Status", verdict.status).Add("Output", verdict.output).Line();
-  return servers.Put("agent/check/update/" + net::EscapePath(check), body, token);
+  return servers.Put("agent/check/update/" + frontend::consul::EscapeUrl(check), body, token);
 }
 
 LocalChecks::LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,

@@ -7,6 +7,7 @@
 #include "cli/consul/agent/local_checks.h"
 #include "cli/json.h"
 #include "frontend/consul/input.h"
+#include "frontend/consul/texts.h"
 
 namespace quorate::cli::consul {
 namespace {
@@ -24,7 +25,7 @@ Presence::Presence(env::Executor& executor, Servers& servers, coord::consul::Nod
       timer_(executor) {}
 
 Status Presence::Join() {
-  Question look = servers_.Get("catalog/node/" + net::EscapePath(node_.name));
+  Question look = servers_.Get("catalog/node/" + frontend::consul::EscapeUrl(node_.name));
   look.timeout_ns = beat_ns_;  // after a restart the TTL is running
   const Result<std::string> known = BodyOf(servers_.Await(std::move(look)));
   RETURN_IF_ERROR(known.status());

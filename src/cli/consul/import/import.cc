@@ -208,6 +208,8 @@ class ConsulMover {
   }
 
   void Report() const {
+    if (source_->leaderless())
+      TellOperator("Consul has no leader. The copy is whole if the server that is left led last.");
     TellWhatIsLeft();
     if (!arguments_.json)
       return PrintLine("The cluster holds Consul's " + Counts() + " as of index " + std::to_string(written_) + ".");

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "frontend/consul/parse.h"
+#include "frontend/consul/texts.h"
 
 namespace quorate::cli::consul {
 namespace {
@@ -86,7 +87,8 @@ Result<bool> Source::Follow() {
 Result<std::string> Source::ReadAll() {
   const Result<std::string> leader = BodyOf(servers_.Await(servers_.Get("status/leader")));
   RETURN_IF_ERROR(leader.status());
-  const std::string consistency = Trim(*leader) == "\"\"" ? "stale" : "consistent";
+  leaderless_ = Trim(*leader) == "\"\"";
+  const std::string consistency = leaderless_ ? "stale" : "consistent";
   std::string written;
   for (List& list : lists_) {
     servers_.Cancel(std::exchange(list.watch, 0));
@@ -129,7 +131,7 @@ Status Source::AddDetailed(const List& list, api::Value stub, const std::string&
     rows->insert(*known);
     return Status::Ok();
   }
-  const std::string path = (token ? "acl/token/" : "acl/policy/") + net::EscapePath(id);
+  const std::string path = (token ? "acl/token/" : "acl/policy/") + api::EscapeUrl(id);
   const Result<std::string> body = BodyOf(servers_.Await(servers_.Get(path + "?" + consistency)));
   if (!body.ok()) return Status::Unavailable(path + ": " + body.status().message());
   api::Input input(*body);

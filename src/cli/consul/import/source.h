@@ -25,7 +25,8 @@ class Source {
   Result<std::string> ReadAll();
 
   Rows rows() const;
-  coord::consul::Index index() const;  // the highest that it has seen
+  coord::consul::Index index() const;              // the highest that it has seen
+  bool leaderless() const { return leaderless_; }  // at the last ReadAll
 
  private:
   struct List {
@@ -44,6 +45,7 @@ class Source {
 
   Servers& servers_;
   std::vector<List> lists_;
+  bool leaderless_ = false;
 };
 
 }  // namespace quorate::cli::consul

@@ -20,6 +20,7 @@ using coord::consul::kCritical;
 using coord::consul::kPassing;
 
 constexpr std::uint64_t kProbeTimeoutNs = 10 * kNsPerSecond;
+constexpr std::uint64_t kProbeTimeoutNsMax = 3600 * kNsPerSecond;
 constexpr std::int64_t kProbeOutputBytes = 4096;
 constexpr int kTooManyRequests = 429;
 
@@ -65,7 +66,8 @@ class Prober::Run final : public Probe {
  private:
   Status Prepare(const coord::consul::Definition& definition) {
     if (definition.output_max > 0) body_bytes_ = std::min(definition.output_max, kProbeOutputBytes);
-    deadline_ns_ = net::Reactor::NowNs() + (definition.timeout_ns == 0 ? kProbeTimeoutNs : definition.timeout_ns);
+    deadline_ns_ = net::Reactor::NowNs() +
+                   (definition.timeout_ns == 0 ? kProbeTimeoutNs : std::min(definition.timeout_ns, kProbeTimeoutNsMax));
     Result<Target> target = TargetOf(definition);
     RETURN_IF_ERROR(target.status());
     target_ = *std::move(target);

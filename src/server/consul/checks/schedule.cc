@@ -11,6 +11,7 @@ namespace quorate::server::consul {
 namespace {
 
 constexpr std::uint64_t kUnsetIntervalNs = 10 * kNsPerSecond;
+constexpr std::uint64_t kIntervalNsMax = 365 * 86'400 * kNsPerSecond;
 constexpr std::uint64_t kOutputKeptNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kSpreadPerCheckNs = 10'000'000;
 
@@ -28,7 +29,8 @@ struct Schedule::Entry : std::enable_shared_from_this<Entry> {
     return check.create_index == created && check.definition == definition;
   }
   std::uint64_t interval_ns() const {
-    return definition.interval_ns == 0 ? kUnsetIntervalNs : std::max(definition.interval_ns, kNsPerSecond);
+    return definition.interval_ns == 0 ? kUnsetIntervalNs
+                                       : std::clamp(definition.interval_ns, kNsPerSecond, kIntervalNsMax);
   }
   // Whether there are enough of them in a row.
   bool Count(bool failed) {

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "base/base64.h"
+#include "frontend/consul/texts.h"
 #include "net/grpc.h"
 #include "net/header_fields.h"
-#include "net/http_client.h"
 
 namespace quorate::server::consul {
 namespace {
@@ -21,7 +21,7 @@ Result<Target> TargetAt(const std::string& address, Target target) {
 std::string PathAndQuery(std::string_view rest) {
   std::string path = rest.starts_with('/') ? "" : "/";
   for (const char c : rest.substr(0, rest.find('#')))
-    path += c > ' ' && c <= '~' ? std::string(1, c) : net::EscapePath({&c, 1});
+    path += c > ' ' && c <= '~' ? std::string(1, c) : frontend::consul::EscapeUrl({&c, 1});
   return path;
 }
 
