@@ -191,9 +191,14 @@ void Workload::SendGet(Member& member, std::size_t position, std::uint64_t timeo
   member.backend(options_.space)
       .ReadBarrier(member.Within(timeout_ns), [this, position, &member](const Status& passed) {
         if (!passed.ok()) return Answer(position, OperationFate::kFailed);
-        member.backend(options_.space)
-            .Read({}, coord::RangeQuery{RangeOf(history_[position].key), {}},
-                  [this, position](const Result<coord::Answer>& found) { AnswerGet(position, found); });
+        const auto read = [this, position, &member] {
+          member.backend(options_.space)
+              .Read({}, coord::RangeQuery{RangeOf(history_[position].key), {}},
+                    [this, position](const Result<coord::Answer>& found) { AnswerGet(position, found); });
+        };
+        if (options_.space == GroupId(1) || position % 2 == 0) return read();
+        member.executor().After(kSecond / 2,
+                                read);  // as for a connection without room; another copy may answer by then
       });
 }
 

@@ -21,6 +21,14 @@ std::vector<fleet::Copy*> CopiesOf(GroupId group, const Cluster& cluster) {
   return copies;
 }
 
+// Spaces that it leads, and that can do without it.
+std::ptrdiff_t LedAmongThree(Member* member) {
+  if (!member->running()) return 0;
+  return std::ranges::count_if(member->spaces().fleet().copies().all(), [](const auto& one) {
+    return one.second->leads() && one.second->host().group().membership().voters.size() >= 3;
+  });
+}
+
 // Each as node.generation.
 std::string CopyNames(const std::vector<ReplicaId>& copies) {
   std::string names;
@@ -131,7 +139,7 @@ void Tenants::AskUntilGood(GroupId group, ReplicaId member, OperationKind kind) 
 
 // A process that is stopped keeps its links, and nobody asks for anything.
 bool Tenants::SleepersElect() {
-  Member& silent = *SeededRandom::ForPurpose(seed_, "silent").Pick(cluster_.WithStanding(Standing::kMember));
+  Member& silent = *std::ranges::max(cluster_.WithStanding(Standing::kMember), {}, LedAmongThree);
   const std::uint64_t until = cluster_.scheduler().now() + kSleepersElectWithinNs + kSecond;
   if (silent.running()) silent.Pause(until);
   const auto unled = [&](const Watched& space) {
