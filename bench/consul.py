@@ -83,7 +83,7 @@ def quorate_command(cluster: Datacenter, i: int) -> list[str]:
 
 def consul_command(cluster: Datacenter, i: int) -> list[str]:
     api, raft, gossip = (addresses[i].split(":")[1] for addresses in (cluster.clients, cluster.peers, cluster.admins))
-    settings = ["disable_update_check = true", "performance { raft_multiplier = 1 }", f"limits {{ http_max_conns_per_client = {2 * MANY} }}",
+    settings = ["disable_update_check = true", "performance { raft_multiplier = 1 }", f"limits {{ http_max_conns_per_client = {MANY + 100} }}",
                 f"ports {{ http = {api}, server = {raft}, serf_lan = {gossip}, serf_wan = -1, dns = -1 }}"]
     return [str(CONSUL), "agent", "-server", f"-node=n{i + 1}", f"-data-dir=n{i + 1}", "-bind=127.0.0.1", "-log-level=err", "-retry-interval=1s",
             f"-bootstrap-expect={len(cluster.peers)}", f"-retry-join={cluster.admins[0]}", *(f"-hcl={setting}" for setting in settings)]

@@ -33,7 +33,7 @@ def quorate_command(cluster: consul.Datacenter, i: int) -> list[str]:
 
 
 def consul_command(cluster: consul.Datacenter, i: int) -> list[str]:
-    return [*consul.consul_command(cluster, i), f"-dns-port={port(cluster)}", f'-hcl=addresses {{ dns = "{DNS_HOST}" }}']
+    return [*consul.consul_command(cluster, i), f"-hcl=ports {{ dns = {port(cluster)} }}", f'-hcl=addresses {{ dns = "{DNS_HOST}" }}']
 
 
 def fill(cluster: consul.Datacenter) -> None:
