@@ -39,6 +39,8 @@ Result<std::vector<client::Endpoint>> Targets(const EndpointArguments& arguments
   for (const etcdserverpb::Member& member : members->members()) {
     for (const std::string& url : member.clienturls()) list += (list.empty() ? "" : ",") + url;
   }
+  if (list.empty())
+    return Status::FailedPrecondition("the member list has no addresses: name the nodes by --endpoints");
   return Endpoints(all);
 }
 

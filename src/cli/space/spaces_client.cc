@@ -63,6 +63,7 @@ CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action
   const auto arguments = std::make_shared<ConnectionArguments>();
   CLI::App& command = *space.add_subcommand(name, help);
   AddConnectionOptions(command, arguments.get());
+  command.remove_option(command.get_option("--space"));  // these are asked in default, whatever QUORATE_SPACE says
   const Action act = [arguments, run = std::move(run), typed = std::string("space ") + name] {
     arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
     const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(*arguments);

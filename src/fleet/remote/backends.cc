@@ -75,7 +75,7 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
   }
 
   void OnTableChanged() override {
-    for (auto& [group, space] : spaces) space.route().Look();
+    for (auto& [group, space] : spaces) space.route().OnTableChanged();
   }
   void OnCopyBegun(Copy& copy) override {
     remote::SpaceBackend* space = Find(copy.spec().group);

@@ -66,12 +66,16 @@ void Route::Look() {
   deleted_ = row == nullptr ? table_knows_ : row->phase == coord::Space::Phase::kForced;
   if (deleted_) return Take({});
   const ReplicaId best = Best(row);
-  if (!best && !node_) view_.leader = {};
   if (!best || best == node_ || best == entering_) return;
   entering_ = best;
   ticks_entering_ = 0;
   Send(best, Encode(Say::kEnter, kNoId));
   if (best == commons_.site.self) Take(best);
+}
+
+void Route::OnTableChanged() {
+  shunned_.clear();
+  Look();
 }
 
 void Route::AskWhetherDeleted() {
@@ -107,10 +111,11 @@ void Route::Shun(ReplicaId node) {
 }
 
 void Route::Tick() {
+  if (!node_ && ticks_leaderless_ > 1) view_.leader = {};  // not while it only goes from one copy to the next
   if (++ticks_ % kPatienceTicks == 0 || (!node_ && !entering_)) shunned_.clear();
   if (entering_ && ++ticks_entering_ > kPatienceTicks) Shun(entering_);
   // It may be cut off from the others, and this node not.
-  ticks_leaderless_ = node_ && here() == nullptr && !view_.leader ? ticks_leaderless_ + 1 : 0;
+  ticks_leaderless_ = !node_ || (here() == nullptr && !view_.leader) ? ticks_leaderless_ + 1 : 0;
   if (ticks_leaderless_ > kPatienceTicks) shunned_.insert(node_);
   Look();
 }

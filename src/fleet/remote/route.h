@@ -31,6 +31,7 @@ class Route {
   bool HasRoom() const { return commons_.lanes.HasRoom(node_, group_); }
 
   void Look();
+  void OnTableChanged();
   void Tick();
   void See(ReplicaId from, const coord::ClusterView& view);
   void OnView(ReplicaId from, const coord::ClusterView& view);
