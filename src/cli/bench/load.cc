@@ -5,6 +5,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -37,6 +38,7 @@ class LoadRun {
   explicit LoadRun(const LoadOptions& options) : options_(options), reactor_(context_), timer_(context_) {}
 
   Result<LoadReport> Run() {
+    for (const client::Endpoint& endpoint : options_.endpoints) floor_at_.push_back(&floors_[endpoint.space]);
     for (std::uint64_t i = 0; i < options_.keys; ++i) keys_.push_back(LoadKey(i, options_.key_bytes));
     for (int i = 0; i < options_.conns; ++i) connections_.push_back(std::make_unique<Connection>(*this, i));
     for (const auto& connection : connections_) connection->link.Open();
@@ -157,7 +159,8 @@ class LoadRun {
       return true;
     }
     slot.put_ = options_.kind == LoadKind::kPut;
-    slot.key_ = NextRandom(&random_) % keys_.size();
+    slot.key_ =
+        NextRandom(&random_) % std::max<std::size_t>(keys_.size() / floors_.size(), 1);  // spaces share their number
     return true;
   }
 
@@ -173,13 +176,15 @@ class LoadRun {
     return messages_.range.SerializeAsString();
   }
 
+  std::int64_t& FloorOf(const Slot& slot) { return *floor_at_[slot.connection_.link.at()]; }
+
   // What is wrong with the answer; empty when nothing is.
   std::string Check(const Slot& slot, std::string_view message) {
     if (slot.put_) {
       if (!messages_.put_answer.ParseFromArray(message.data(), static_cast<int>(message.size())))
         return "cannot be read";
       if (messages_.put_answer.header().revision() <= slot.floor_) return "revision not above an earlier one";
-      floor_ = std::max<std::int64_t>(floor_, messages_.put_answer.header().revision());
+      FloorOf(slot) = std::max<std::int64_t>(FloorOf(slot), messages_.put_answer.header().revision());
       return {};
     }
     if (!messages_.range_answer.ParseFromArray(message.data(), static_cast<int>(message.size())))
@@ -230,7 +235,8 @@ class LoadRun {
   LoadReport report_;
   Status failure_;
   std::uint64_t random_ = 1;
-  std::int64_t floor_ = 0;
+  std::map<std::string, std::int64_t> floors_;  // by space: each has its own revisions
+  std::vector<std::int64_t*> floor_at_;         // by endpoint
   struct {
     etcdserverpb::PutRequest put;
     etcdserverpb::PutResponse put_answer;
@@ -242,7 +248,7 @@ class LoadRun {
 void LoadRun::Slot::Begin() {
   if (run_.phase_ == Phase::kEnd || !connection_.link.ready() || !run_.Choose(*this)) return;
   verdict_.reset();
-  floor_ = run_.floor_;
+  floor_ = run_.FloorOf(*this);
   begun_ns_ = Reactor::NowNs();
   busy_ = connection_.link.Unary(put_ ? client::path::kPut : client::path::kRange, run_.RequestOf(*this), this,
                                  Nanoseconds(run_.options_.timeout_seconds)) != nullptr;

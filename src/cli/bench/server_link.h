@@ -34,6 +34,7 @@ class ServerLink final : private net::Timer {
   // Gives the connection up, with all its calls, at the end of this turn.
   void MoveOn();
   bool was_ever_ready() const { return was_ever_ready_; }
+  std::size_t at() const { return at_; }  // among the endpoints
   const Status& last_failure() const { return last_failure_; }
 
  private:
