@@ -224,7 +224,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
 
   // `own`: those of its address, where that is one among many.
   bool Refuses(std::size_t own) {
-    const std::size_t open = assigned + AtOthers() + static_cast<std::size_t>(place.use_count() - 1);
+    const std::size_t open = assigned + AtOthers() + added.size() + static_cast<std::size_t>(place.use_count() - 1);
     if (open + own / 4 < limits.max_connections) return false;
     ++metrics.connections_refused;
     return true;
@@ -359,6 +359,10 @@ Result<std::uint16_t> Listener::Listen(const std::string& host, std::uint16_t po
 
 Result<std::shared_ptr<Address>> Listener::Add(const std::string& host, std::uint16_t port,
                                                std::shared_ptr<env::TlsContext> tls, std::string label, Take take) {
+  if (impl_->added.size() > impl_->limits.max_connections / 4) {
+    return Status::Unavailable("cannot listen on port " + std::to_string(port) +
+                               ": ports have a quarter of the clients' file descriptors already");
+  }
   auto address = std::make_shared<Address>();
   address->label = std::move(label);
   const auto acceptor = std::make_shared<Acceptor>(

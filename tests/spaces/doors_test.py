@@ -125,7 +125,7 @@ def a_taken_port_is_tried_again_and_goes_with_its_space():
 def websockets_and_our_own_clients_name_a_space():
     for name in ("ours0", "ours1"):
         create(name, "n1")
-    with contextlib.closing(WebSocket(n2.etcd, "/v3/watch", [("quorate-space", "ours0")])) as stream:
+    with contextlib.closing(WebSocket(n2.etcd, "/v3/watch", ["quorate-space: ours0"])) as stream:
         stream.send(json.dumps({"create_request": {"key": b64("k")}}))
         assert json.loads(stream.receive()[1])["result"]["created"]
         fleet.quorate("--space", "ours1", "put", "k", "other")
@@ -133,13 +133,14 @@ def websockets_and_our_own_clients_name_a_space():
         assert json.loads(stream.receive()[1])["result"]["events"][0]["kv"]["value"] == b64("own")
 
     def in_space(*words):
-        return subprocess.check_output([QUORATE, *words], text=True, timeout=PATIENCE_SECONDS,
+        return subprocess.check_output([QUORATE, *words], text=True, timeout=PATIENCE_SECONDS, stderr=subprocess.STDOUT,
                                        env={**os.environ, "QUORATE_SPACE": "ours0", "QUORATE_ENDPOINTS": n3.etcd})
     assert "by-library" in in_space("locks", "run", "by-library", "--", QUORATE, "locks", "ls")
     assert "ours1" in in_space("space", "list")
     in_space("import", "etcd", n2.etcd, "--from-space", "ours1", "--once", "--force")
     assert (fleet.get("ours0", "k"), fleet.get(None, "k")) == ("other", None)
-    wait_for("a bench", lambda: fleet.quorate("bench", "put", "--space", "ours", "--spaces", 2, "--conns", 6, "--seconds", 0.2, "--warmup", 0))
+    wait_for("a bench", lambda: fleet.quorate("bench", "put", "--space", "ours", "--spaces", 2, "--keys", 12, "--conns", 6,
+                                              "--seconds", 0.2, "--warmup", 0))
     for name in ("ours0", "ours1"):
         assert Tenant(n1.etcd, name).call("KV/Range", key=b"bench/", range_end=b"bench0", count_only=True).count > 0
 

@@ -22,7 +22,11 @@ def three_nodes(*flags, prepare=lambda fleet: None):
         for member in fleet.members:
             member.start(*(EDGES if member.name == "n2" else NO_EDGES))
         fleet.wait_healthy()
-        yield fleet
+        try:
+            yield fleet
+        except SystemExit as end:
+            if end.code:  # else nobody wants the nodes' logs
+                raise
 
 
 def refused(words, call, *arguments, **options):

@@ -578,7 +578,8 @@ std::string DescribePorts(const ServeConfig& config) {
     for (const ClientAddress& address : config.consul->listen) open += ", Consul on " + address.at.ToString();
     for (const HostPort& address : config.consul->listen_dns) open += ", DNS on " + address.ToString();
   }
-  if (config.listen_etcd.empty()) shut += closed("port for clients", "listen-etcd", kDefaultEtcd);
+  if (config.listen_etcd.empty() && config.listen_spaces.empty())
+    shut += closed("port for clients", "listen-etcd", kDefaultEtcd);
   config.listen_admin.port != 0 ? open += ", admin on " + config.listen_admin.ToString()
                                 : shut += closed("admin port", "listen-admin", kDefaultAdmin);
   config.listen_peer.port != 0 ? open += ", peers on " + config.listen_peer.ToString()
