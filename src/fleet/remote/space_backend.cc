@@ -2,6 +2,7 @@
 
 #include <variant>
 
+#include "base/bug.h"
 #include "coord/space/texts.h"
 #include "fleet/remote/download.h"
 
@@ -113,7 +114,7 @@ void SpaceBackend::SeeFormerCopy() {
 // ---- reads
 
 coord::Backend* SpaceBackend::Readable() const {
-  Copy* copy = route_.here();
+  Copy* copy = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? desk_.copy() : route_.here();
   return copy != nullptr && copy->host().machine().applied() >= route_.seen() ? &copy->host().backend() : nullptr;
 }
 
