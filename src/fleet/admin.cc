@@ -13,7 +13,7 @@ constexpr std::size_t kPortsMax = 8;
 constexpr std::size_t kUsualCopies = 3;
 constexpr std::uint64_t kLevelTurnNs = 200'000'000;
 
-Status CheckAsked(const coord::Space& space, const Nodes& nodes) {
+Status CheckAsked(const coord::Space& space) {
   if (space.copies == 0 || space.copies > coord::kCopiesMax) {
     return Status::InvalidArgument("quorate: a space has 1 to " + std::to_string(coord::kCopiesMax) + " copies");
   }
@@ -24,6 +24,10 @@ Status CheckAsked(const coord::Space& space, const Nodes& nodes) {
     if (std::ranges::count(space.ports, port.port, &coord::SpacePort::port) == 1) continue;
     return Status::InvalidArgument("quorate: port " + std::to_string(port.port) + " is named twice");
   }
+  return Status::Ok();
+}
+
+Status CheckNamedNodes(const coord::Space& space, const Nodes& nodes) {
   for (const std::string& name : space.nodes) {
     RETURN_IF_ERROR(NodeNamed(nodes, name).status());
     if (std::ranges::count(space.nodes, name) != 1)
@@ -116,7 +120,8 @@ Result<coord::Space> Admin::NewRow(coord::Space asked) const {
         std::ranges::count_if(nodes, [](const auto& n) { return !n.name.empty() && !n.draining; });
     asked.copies = asked.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kUsualCopies) : asked.nodes.size();
   }
-  RETURN_IF_ERROR(CheckAsked(asked, nodes));
+  RETURN_IF_ERROR(CheckAsked(asked));
+  RETURN_IF_ERROR(CheckNamedNodes(asked, nodes));
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
   asked.group = GroupId(kLowestGroup + site_.random.Below(kLowestGroup));
   asked.version = 0;
@@ -141,10 +146,12 @@ void Admin::Update(const std::string& name, std::function<Status(coord::Space&)>
   const auto checked = [this, change = std::move(change)](coord::Space& space) {
     const auto places = [&space] { return std::tuple(space.copies, space.nodes, space.across_zones); };
     const auto before = places();
+    const std::vector<std::string> named = space.nodes;  // some may have left since
     RETURN_IF_ERROR(CheckServing(space));
     RETURN_IF_ERROR(change(space));
     const Nodes nodes = keeper_.nodes();
-    RETURN_IF_ERROR(CheckAsked(space, nodes));
+    RETURN_IF_ERROR(CheckAsked(space));
+    if (space.nodes != named) RETURN_IF_ERROR(CheckNamedNodes(space, nodes));
     return places() == before ? Status() : CheckRoom(space, nodes);
   };
   OnRow(name, checked, std::move(done));
@@ -175,6 +182,10 @@ void Admin::MoveCopy(const std::string& name, const std::string& from, const std
     RETURN_IF_ERROR(target.status());
     const ReplicaId copy = coord::CopyOn(source->id, space.wanted);
     if (!copy) return HasNoCopy(from, space);
+    if (!keeper_.GetsOn(space, nodes)) {
+      return Status::FailedPrecondition("quorate: space " + space.name +
+                                        " cannot move without the nodes that are away (quorate space describe)");
+    }
     if (space.moving() || keeper_.Moving(nodes) >= site_.table().policy().moves_at_once) {
       return Status::ResourceExhausted("quorate: other copies are moving: try again when they have arrived");
     }

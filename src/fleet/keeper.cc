@@ -46,12 +46,15 @@ Nodes Keeper::nodes() const {
 std::size_t Keeper::Moving(const Nodes& nodes) const {
   return std::ranges::count_if(site_.table().all(), [&](const auto& entry) {
     const coord::Space& space = entry.second;
-    const auto gets_on = [&](ReplicaId copy) {
-      return site_.Hears(copy) || std::ranges::binary_search(space.voters, copy);
-    };
-    return space.phase == coord::Space::Phase::kServing && space.moving() && MajorityIsHeard(space.voters, nodes) &&
-           std::ranges::all_of(space.wanted, gets_on);
+    return space.phase == coord::Space::Phase::kServing && space.moving() && GetsOn(space, nodes);
   });
+}
+
+bool Keeper::GetsOn(const coord::Space& space, const Nodes& nodes) const {
+  const auto arrives = [&](ReplicaId copy) {
+    return site_.Hears(copy) || std::ranges::binary_search(space.voters, copy);
+  };
+  return MajorityIsHeard(space.voters, nodes) && std::ranges::all_of(space.wanted, arrives);
 }
 
 void Keeper::Tick() {

@@ -21,6 +21,7 @@ class Keeper {
   Nodes nodes() const;
   // Spaces that move and can get on: one without its quorum or its newcomer holds no other back.
   std::size_t Moving(const Nodes& nodes) const;
+  bool GetsOn(const coord::Space& space, const Nodes& nodes) const;
 
  private:
   Nodes Members() const;  // without their copies

@@ -95,5 +95,19 @@ def a_dead_nodes_copies_are_made_in_its_zone():
             wait_for("it to drop what it had", lambda: fleet.members[2].healthy() and "quorate_space_copies" not in fleet.metrics(fleet.members[2]))
 
 
+def a_lost_node_holds_no_command_up():
+    with Fleet(3) as fleet:
+        fleet.create("named", "--on", "n1,n2,n3")
+        fleet.create("lone", "--on", "n3")
+        fleet.quorate("space", "update", "lone", "--on", "")
+        fleet.members[2].kill()
+        wait_for("both to miss it", lambda: all(member.metric("quorate_spaces_without_majority") == 1 for member in fleet.running()))
+        wait_for("a refusal", lambda: "cannot move" in fleet.quorate("space", "move", "lone", "--from", "n3", "--to", "n1", check=False).stderr)
+        fleet.call("spaces/delete", {"name": "lone", "confirm": "lone", "force": True})
+        wait_for("its removal", lambda: "n3" not in nodes(fleet) or fleet.quorate("member", "remove", "n3"))
+        fleet.quorate("space", "update", "named", "--quota", "1MiB", "--copies", 2)
+        fleet.wait_serving("named", ["n1", "n2"])
+
+
 run([the_only_copy_of_megabytes_goes_away_and_comes_back, a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first,
-     a_dead_nodes_copies_are_made_in_its_zone])
+     a_dead_nodes_copies_are_made_in_its_zone, a_lost_node_holds_no_command_up])

@@ -18,7 +18,8 @@ Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   v1::SpaceResponse now;
   for (;; std::this_thread::sleep_for(kBetweenLooks)) {
     Status begun = spaces.Write("Move", move, &now);
-    if (begun.code() != StatusCode::kResourceExhausted) return begun;
+    // Not by its code: a full disk has the same, and does not pass.
+    if (begun.message().find("other copies are moving") == std::string::npos) return begun;
   }
 }
 
