@@ -1,10 +1,12 @@
 #include "cli/kubernetes/running_member.h"
 
+#include <algorithm>
 #include <csignal>
 #include <utility>
 
 #include "coord/auth/types.h"
 #include "coord/command.h"
+#include "coord/space/table.h"
 #include "host/group_host.h"
 #include "server/membership/join.h"
 
@@ -34,6 +36,11 @@ coord::CommandBody CommandFor(const MemberChange& change, const std::string& url
   return coord::ReplaceMember{change.goes, change.comes, {url}};
 }
 
+bool HasCopies(const coord::SpaceTable& table, ReplicaId member) {
+  return std::ranges::any_of(
+      table.all(), [member](const auto& entry) { return bool(coord::CopyOn(member, entry.second.placed())); });
+}
+
 }  // namespace
 
 Status RunningMember::Run() {
@@ -60,16 +67,26 @@ void RunningMember::OnChores(host::GroupHost& host, const std::set<ReplicaId>& l
 }
 
 // Not through the backend: as etcd, it takes nobody in while anybody is away, so two lost volumes of five would wait
-// for each other.
+// for each other. But who leaves with copies of spaces does go that way, on which it is emptied first.
 void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
   coord::Command command{{}, CommandFor(change, server::PeerUrl(pod_.config, pod_.names.Peer(change.ordinal)))};
+  const auto tell = [this](const Status& status) {
+    const std::lock_guard lock(mutex_);
+    outcome_ = status;
+    news_.notify_all();
+  };
+  if (!change.comes && HasCopies(host.machine().spaces(), change.goes)) {
+    coord::RequestContext context;
+    context.who = coord::ServerIdentity();
+    return host.backend().Propose(context, std::move(command), [tell](const Result<coord::CommandOutcome>& outcome) {
+      tell(outcome.ok() ? outcome->status : outcome.status());
+    });
+  }
   command.envelope.auth_revision = coord::kServerAuthRevision;
   std::string encoded = coord::EncodeCommand(command, host.machine().feature_level());
-  host.group().Propose(std::move(encoded), 0, [this](const replica::ProposeResult& result) {
+  host.group().Propose(std::move(encoded), 0, [tell](const replica::ProposeResult& result) {
     const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
-    const std::lock_guard lock(mutex_);
-    outcome_ = outcome != nullptr ? outcome->status : Status::Unavailable("no majority has answered");
-    news_.notify_all();
+    tell(outcome != nullptr ? outcome->status : Status::Unavailable("no majority has answered"));
   });
 }
 
