@@ -6,8 +6,28 @@
 
 #include "coord/cluster/members.h"
 #include "coord/errors.h"
+#include "coord/space/table.h"
 
 namespace quorate::host {
+namespace {
+
+// Copies end with their member's id, and only a majority of a space's can make new ones.
+Status SpacesOutlive(ReplicaId leaving, const std::vector<coord::MemberInfo>& members, const coord::SpaceTable& table) {
+  const auto depend = [&](const std::vector<ReplicaId>& copies) {
+    const auto left =
+        std::ranges::count_if(members, [&](const auto& m) { return m.id != leaving && coord::CopyOn(m.id, copies); });
+    return coord::CopyOn(leaving, copies) && 2 * left <= std::ssize(copies);
+  };
+  for (const auto& [group, space] : table.all()) {
+    if (space.phase != coord::Space::Phase::kServing || (!depend(space.voters) && !depend(space.wanted))) continue;
+    return Status::FailedPrecondition("quorate: space " + space.name +
+                                      " has no majority without this member: let its moves end, or empty the member "
+                                      "(quorate space node NAME --drain)");
+  }
+  return Status::Ok();
+}
+
+}  // namespace
 
 QuorumGuards::QuorumGuards(ReplicaId self, const replica::Group& group, const coord::Machine& machine,
                            const Surroundings& surroundings, std::function<std::set<ReplicaId>()> caught_up)
@@ -23,7 +43,11 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
     if (!add->learner && !coord::EnoughStarted(members, 1, 0, ReplicaId())) return coord::errors::NotEnoughStarted();
     return CanGrow(members, ReplicaId());
   }
-  if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) return CanGrow(members, replace->old_id);
+  if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) {
+    const bool runs = replace->old_id == self_ || surroundings_.linked().contains(replace->old_id);
+    if (runs) RETURN_IF_ERROR(SpacesOutlive(replace->old_id, members, machine_.spaces()));
+    return CanGrow(members, replace->old_id);
+  }
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) {
     RETURN_IF_ERROR(CanRemove(members, remove->id));
     return surroundings_.let_leave(remove->id);

@@ -76,6 +76,7 @@ def without_its_quorum_a_space_is_deleted_by_force_only():
     with Fleet(3) as fleet:
         fleet.create("fine", "--on", "n1")
         fleet.create("a", "--on", "n3")
+        refused(fleet, "no majority without this member", "member", "replace", "n3")
         fleet.members[2].kill()
         wait_for("the doctor to say so", lambda: "space a: no leader" in fleet.quorate("doctor", check=False).stdout)
         assert "space a" not in fleet.quorate("doctor", "--space", "fine", check=False).stdout
