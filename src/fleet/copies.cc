@@ -80,7 +80,12 @@ void Copies::Follow() {
     if (!IsPlaced(copy->spec())) over.push_back(group);
   }
   for (const auto& [group, broken] : broken_) {
-    if (!IsPlaced(broken.spec)) over.push_back(group);
+    if (busy_.contains(group)) continue;
+    if (!IsPlaced(broken.spec)) {
+      over.push_back(group);
+    } else if (broken.why.code() == StatusCode::kDataLoss) {
+      Renounce(broken.spec);
+    }
   }
   for (const GroupId group : over) End(group);
 
@@ -121,19 +126,40 @@ void Copies::Plant(const CopySpec& spec, consensus::SnapshotMeta state) {
 }
 
 void Copies::Run(const CopySpec& spec) {
-  Result<std::unique_ptr<Copy>> opened = Copy::Open(site_, spec, [this](Copy& copy) {
+  const auto applied = [this](Copy& copy) {
     if (ending_.contains(copy.spec().group)) return;
     for (CopiesObserver* observer : observers_) observer->OnApplied(copy);
-  });
-  if (!opened.ok()) {
-    LogError("the copy of space " + spec.name + " does not open: " + opened.status().message());
-    broken_[spec.group] = {spec, opened.status()};
-    return;
-  }
+  };
+  const auto damaged = [this, group = spec.group](const Status& why) {
+    site_.node.executor.Post(WhileRunning([this, group, why] {
+      if (const Copy* copy = Find(group)) Break(copy->spec(), why);
+    }));
+  };
+  Result<std::unique_ptr<Copy>> opened = Copy::Open(site_, spec, {applied, damaged});
+  if (!opened.ok()) return Break(spec, opened.status());
   Copy& copy = *(running_[spec.group] = *std::move(opened));
   followed_[spec.group] = 0;
   if (const coord::Space* space = site_.table().Find(spec.group)) copy.Follow(*space);
   for (CopiesObserver* observer : observers_) observer->OnCopyBegun(copy);
+}
+
+void Copies::Break(const CopySpec& spec, const Status& why) {
+  LogError("the copy of space " + spec.name + " does not open: " + why.message());
+  if (running_.contains(spec.group)) End(spec.group);
+  broken_[spec.group] = {spec, why};
+}
+
+// Once the others can do without it. The space then has a copy too few, and the keeper places one.
+void Copies::Renounce(const CopySpec& spec) {
+  coord::Space space = *site_.table().Find(spec.group);
+  const auto others =
+      std::ranges::count_if(space.voters, [this](ReplicaId voter) { return site_.router.Hears(voter); });
+  if (space.phase != coord::Space::Phase::kServing || 2 * others <= std::ssize(space.voters)) return;
+  if (std::erase(space.wanted, spec.self) == 0 || space.wanted.empty()) return;
+  space.leaving.insert(std::ranges::upper_bound(space.leaving, spec.self), spec.self);
+  ++space.generation;
+  busy_.insert(spec.group);
+  site_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { Finished(group); }));
 }
 
 void Copies::End(GroupId group) {
@@ -156,7 +182,7 @@ void Copies::Linger(GroupId group) {
                               if (copy.keeping()) return Linger(group);
                               copy.host().group().Abandon();
                               ending_.erase(group);
-                              Forget(group);
+                              broken_.contains(group) ? Finished(group) : Forget(group);
                             }));
 }
 
@@ -203,6 +229,7 @@ void Copies::OnFrame(ReplicaId node, Bytes body) {
 }
 
 void Copies::OnLinkUp(ReplicaId node) {
+  look_again_ = look_again_ || !broken_.empty();
   for (const auto& [group, copy] : running_) copy->links().Review(node);
 }
 

@@ -50,7 +50,7 @@ class Copies final : private ChannelListener {
 
   Copy* Find(GroupId group) const;
   const std::map<GroupId, std::unique_ptr<Copy>>& all() const { return running_; }
-  // Those that did not open. The node serves the others.
+  // Those that did not open, or are damaged. The node serves the others.
   struct Broken {
     CopySpec spec;
     Status why;
@@ -68,6 +68,8 @@ class Copies final : private ChannelListener {
   bool IsPlaced(const CopySpec& spec) const;
   void Begin(const CopySpec& spec);
   void Run(const CopySpec& spec);
+  void Break(const CopySpec& spec, const Status& why);
+  void Renounce(const CopySpec& spec);
   void End(GroupId group);
   void Linger(GroupId group);
   void Forget(GroupId group);

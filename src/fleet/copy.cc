@@ -15,13 +15,13 @@ constexpr std::uint64_t kLoadSeconds = 8;  // of which the load is the moving av
 
 }  // namespace
 
-Result<std::unique_ptr<Copy>> Copy::Open(Site& site, CopySpec spec, std::function<void(Copy&)> on_applied) {
+Result<std::unique_ptr<Copy>> Copy::Open(Site& site, CopySpec spec, Sinks sinks) {
   std::unique_ptr<Copy> copy(new Copy(site, std::move(spec)));
-  RETURN_IF_ERROR(copy->Start(std::move(on_applied)));
+  RETURN_IF_ERROR(copy->Start(std::move(sinks)));
   return copy;
 }
 
-Status Copy::Start(std::function<void(Copy&)> on_applied) {
+Status Copy::Start(Sinks sinks) {
   const host::NodeServices& node = site_.node;
   Result<std::unique_ptr<store::Engine>> engine = site_.store.Open(spec_.group, node.log.first(spec_.group));
   if (!engine.ok()) return engine.status();
@@ -33,7 +33,7 @@ Status Copy::Start(std::function<void(Copy&)> on_applied) {
 
   host::Surroundings around;
   around.linked = [this] { return links_.Linked(); };
-  around.on_applied = [this, on_applied = std::move(on_applied)] {
+  around.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
     applied_at_ns_ = site_.now_ns();
     on_applied(*this);
   };
@@ -44,7 +44,8 @@ Status Copy::Start(std::function<void(Copy&)> on_applied) {
   around.open_etcd_file = site_.options.open_etcd_file;
   if (site_.options.observe) around.observe = [this](coord::Machine& own) { return site_.options.observe(spec_, own); };
   Result<std::unique_ptr<host::GroupHost>> host = host::GroupHost::Start(
-      Options(), {node.log, links_, node.disk, node.executor, node.clock}, std::move(around), *std::move(machine));
+      Options(std::move(sinks.on_damage)), {node.log, links_, node.disk, node.executor, node.clock}, std::move(around),
+      *std::move(machine));
   if (!host.ok()) return host.status();
   host_ = *std::move(host);
   steering_.emplace(site_, *this);
@@ -54,7 +55,7 @@ Status Copy::Start(std::function<void(Copy&)> on_applied) {
   return Status::Ok();
 }
 
-host::HostOptions Copy::Options() {
+host::HostOptions Copy::Options(Done on_damage) {
   host::HostOptions options = site_.options.host;
   options.cluster = ClusterId(spec_.group.value);
   options.self = {site_.self, spec_.name, {}, {}};
@@ -66,6 +67,9 @@ host::HostOptions Copy::Options() {
   group.core.seed = site_.random.Next();
   group.hold = [this] { return held_; };
   group.may_sleep = [this] { return !leads() || (HearsAMajority() && !steering_->HasWork()); };
+  group.on_failure = [this, on_damage = std::move(on_damage)](const Status& why) {
+    why.code() == StatusCode::kDataLoss ? on_damage(why) : site_.options.host.group.on_failure(why);
+  };
   if (group.on_forgetful) {
     group.on_forgetful = [this](ReplicaId copy) { site_.options.host.group.on_forgetful(site_.NodeOf(copy)); };
   }

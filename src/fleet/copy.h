@@ -17,9 +17,12 @@ namespace quorate::fleet {
 
 class Copy {
  public:
-  // Blocks while it reads what the store has. `on_applied` as host::Surroundings'. REQUIRES that its group has begun
-  // in the log.
-  static Result<std::unique_ptr<Copy>> Open(Site& site, CopySpec spec, std::function<void(Copy&)> on_applied);
+  struct Sinks {
+    std::function<void(Copy&)> on_applied;  // as host::Surroundings'
+    Done on_damage;                         // of this copy's own state
+  };
+  // Blocks while it reads what the store has. REQUIRES that its group has begun in the log.
+  static Result<std::unique_ptr<Copy>> Open(Site& site, CopySpec spec, Sinks sinks);
 
   const CopySpec& spec() const { return spec_; }
   host::GroupHost& host() const { return *host_; }
@@ -46,8 +49,8 @@ class Copy {
 
  private:
   Copy(Site& site, CopySpec spec) : site_(site), spec_(std::move(spec)), links_(site.router, spec_.self) {}
-  Status Start(std::function<void(Copy&)> on_applied);
-  host::HostOptions Options();
+  Status Start(Sinks sinks);
+  host::HostOptions Options(Done on_damage);
   void MeetMembers();
   bool HearsAMajority() const;
   std::uint64_t Requests() const;

@@ -12,6 +12,7 @@
 namespace quorate::fleet {
 namespace {
 
+constexpr std::uint64_t kSaveAgainNs = 60'000'000'000;  // each try may fill the disk
 constexpr std::uint64_t kRestAfterFailureNs = 500'000'000;
 
 }  // namespace
@@ -105,7 +106,9 @@ void Steering::Report() {
 
 void Steering::End() {
   if (copy_.host().machine().participant().needed() && !QUORATE_BUG(across_deleted_space_leaves_early)) return;
+  rest_until_ns_ = site_.now_ns() + kSaveAgainNs;
   copy_.KeepLast(Await([this] {
+    rest_until_ns_ = 0;
     if (Next() == Step::kEnd) site_.Erase(*space(), Await());
   }));
 }
@@ -116,7 +119,7 @@ Done Steering::Await(std::function<void()> then) {
     if (alive.expired()) return;
     awaiting_ = false;
     if (status.ok()) return then();
-    rest_until_ns_ = site_.now_ns() + kRestAfterFailureNs;
+    rest_until_ns_ = std::max(rest_until_ns_, site_.now_ns() + kRestAfterFailureNs);
   };
 }
 

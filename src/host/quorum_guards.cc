@@ -20,9 +20,10 @@ Status SpacesOutlive(ReplicaId leaving, const std::vector<coord::MemberInfo>& me
   };
   for (const auto& [group, space] : table.all()) {
     if (space.phase != coord::Space::Phase::kServing || (!depend(space.voters) && !depend(space.wanted))) continue;
-    return Status::FailedPrecondition("quorate: space " + space.name +
-                                      " has no majority without this member: let its moves end, or empty the member "
-                                      "(quorate space node NAME --drain)");
+    return Status::FailedPrecondition(
+        "quorate: space " + space.name +
+        " has no majority without this member: let its moves end, or empty the member "
+        "while it runs (quorate space node NAME --drain). If it is lost: quorate space recover, or delete --force");
   }
   return Status::Ok();
 }
@@ -50,7 +51,8 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
   }
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) {
     RETURN_IF_ERROR(CanRemove(members, remove->id));
-    return surroundings_.let_leave(remove->id);
+    RETURN_IF_ERROR(surroundings_.let_leave(remove->id));
+    return SpacesOutlive(remove->id, members, machine_.spaces());
   }
   if (const auto* promote = std::get_if<coord::PromoteMember>(&body)) return CanPromote(members, promote->id);
   return Status::Ok();

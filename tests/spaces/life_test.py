@@ -77,6 +77,7 @@ def without_its_quorum_a_space_is_deleted_by_force_only():
         fleet.create("fine", "--on", "n1")
         fleet.create("a", "--on", "n3")
         refused(fleet, "no majority without this member", "member", "replace", "n3")
+        assert "fewer than three copies" in fleet.quorate("upgrade", "check", "--wait", 100).stdout
         fleet.members[2].kill()
         wait_for("the doctor to say so", lambda: "space a: no leader" in fleet.quorate("doctor", check=False).stdout)
         assert "space a" not in fleet.quorate("doctor", "--space", "fine", check=False).stdout
@@ -86,6 +87,7 @@ def without_its_quorum_a_space_is_deleted_by_force_only():
             with urllib.request.urlopen(f"http://{fleet.members[0].admin}/status.json") as answer:
                 return json.load(answer)["health"]["findings"][0]["check"]
         wait_for("the status page to say so", lambda: verdict() == "spaces")
+        wait_for("a refusal", lambda: "no majority without" in fleet.quorate("member", "remove", "n3", check=False).stderr)
         refused(fleet, "only --force", "space", "delete", "a", "--confirm", "a")
         fleet.call("spaces/delete", {"name": "a", "confirm": "a", "force": True})
         refused(fleet, "still being deleted", "space", "create", "a")

@@ -67,7 +67,7 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
                        "Space " + request.name() + " is being deleted. Its name stays taken until " + until + "\n");
   }
   return spaces.Show(v1::SpaceResponse(),
-                     "Space " + request.name() + " deleted. A snapshot stays for a day on " + NodesOf(*space) + "\n");
+                     "Space " + request.name() + " deleted. Its snapshots stay for a day: quorate space deleted\n");
 }
 
 }  // namespace

@@ -36,7 +36,9 @@ Status AskForBuild(const client::Endpoint& endpoint, Rollout::Member* member, Ro
   if (const std::optional<double> seconds = UpgradeGauge(*metrics, "rises_in_seconds")) {
     all->rises_in_seconds = std::min(*seconds, all->rises_in_seconds.value_or(*seconds));
   }
-  return Status::Ok();
+  member->needed_by_spaces = UpgradeGauge(*metrics, "spaces_depending") > 0;
+  return UpgradeGauge(*metrics, "spaces_behind") > 0 ? Status::Unavailable("has copies of spaces that are catching up")
+                                                     : Status::Ok();
 }
 
 Result<etcdserverpb::MemberListResponse> PresentMembers(client::EtcdClient& client) {

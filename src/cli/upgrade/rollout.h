@@ -22,6 +22,7 @@ struct Rollout {
     std::string version;
     bool leads = false;
     bool votes = false;
+    bool needed_by_spaces = false;
     std::uint32_t knows = 0;        // feature levels up to this; 0: its build does not say
     std::uint64_t incarnation = 0;  // the same
   };

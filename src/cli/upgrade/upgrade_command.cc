@@ -68,7 +68,10 @@ std::string NextStep(const Rollout& rollout) {
       std::count_if(rollout.members.begin(), rollout.members.end(), [](const auto& one) { return one.votes; });
   return (behind == nullptr ? "Safe: all run the same version, and any one member may be stopped."
                             : "Safe: upgrade " + PastedWord(behind->name) + " next.") +
-         (voters < 3 ? " With fewer than three voters, clients wait while one is away." : "");
+         (voters < 3 ? " With fewer than three voters, clients wait while one is away." : "") +
+         (std::ranges::any_of(rollout.members, &Rollout::Member::needed_by_spaces)
+              ? " Spaces with fewer than three copies wait while one of their nodes is away."
+              : "");
 }
 
 std::string WayBack(const Rollout& rollout) {

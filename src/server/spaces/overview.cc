@@ -38,11 +38,16 @@ std::string Overview::Metrics(bool by_name) const {
     return static_cast<double>(std::ranges::count_if(copies, is));
   };
   const fleet::Nodes nodes = fleet_.keeper().nodes();
-  double moving = 0, without_majority = 0;
+  double moving = 0, without_majority = 0, behind = 0, depending = 0;
   for (const auto& [group, space] : table.all()) {
     if (space.phase != coord::Space::Phase::kServing) continue;
     moving += space.moving() ? 1 : 0;
-    without_majority += fleet::MajorityIsHeard(space.voters, nodes) ? 0 : 1;
+    const bool has_majority = fleet::MajorityIsHeard(space.voters, nodes);
+    without_majority += has_majority ? 0 : 1;
+    if (!has_majority || !coord::CopyOn(fleet_.site().self, space.wanted)) continue;
+    const fleet::Copy* own = fleet_.copies().Find(group);
+    behind += own != nullptr && own->serves() && own->host().present().now() ? 0 : 1;
+    depending += space.voters.size() < 3 ? 1 : 0;
   }
   Exposition out;
   out.Gauge("quorate_spaces", "of the fleet, without default", static_cast<double>(table.all().size()));
@@ -52,6 +57,8 @@ std::string Overview::Metrics(bool by_name) const {
             count([](auto* copy) { return copy->host().backend().asleep(); }));
   out.Gauge("quorate_spaces_alarmed", "of this node's copies",
             count([](auto* copy) { return !copy->host().machine().alarms().empty(); }));
+  out.Gauge("quorate_upgrade_spaces_behind", "whose copies here have yet to catch up", behind);
+  out.Gauge("quorate_upgrade_spaces_depending", "that stand still while this node is away", depending);
   if (copies.empty()) return out.Take();
 
   std::ranges::stable_sort(copies, std::greater(),
@@ -70,6 +77,7 @@ std::string Overview::Metrics(bool by_name) const {
 const health::Findings& Overview::Findings() {
   const fleet::Site& site = fleet_.site();
   if (site.now_ns() < asked_ns_ + kCensusEveryNs) return findings_;
+  if (site.now_ns() > asked_ns_ + 2 * kCensusEveryNs) findings_.clear();  // of a former visit
   asked_ns_ = site.now_ns();
   fleet_.census().Take({}, [this, &site](const fleet::Reports& reports) {
     findings_ =

@@ -24,6 +24,8 @@ struct Ailment {
 };
 // A space is told under the first that it has.
 constexpr Ailment kAilments[] = {
+    {health::Severity::kNote, [](const v1::SpaceInfo& space) { return space.state() == "deleting"; }, "not yet deleted",
+     "It waits for its nodes, its transactions, or room for its snapshot", "quorate space describe "},
     {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.state() == "leaderless"; },
      "no leader, so clients are refused",
      "Bring back the nodes that have its copies; if they are lost for good, see quorate space recover --help",
@@ -31,7 +33,8 @@ constexpr Ailment kAilments[] = {
     {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.alarmed(); }, "an alarm refuses writes",
      "Compact it, or raise its quota with quorate space update; then", "quorate alarm disarm --space "},
     {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasCopyThatIs(space, "broken"); },
-     "a copy does not open", "See why, and have it made elsewhere with quorate space move", "quorate space describe "},
+     "a copy does not open", "A damaged one is made anew if the others are a majority; see why",
+     "quorate space describe "},
     {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasCopyThatIs(space, "unreachable"); },
      "a copy is missing", "Start its node, or add one that can take the copy", "quorate space describe "},
     {health::Severity::kWarning,
@@ -48,7 +51,7 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
   std::map<const Ailment*, std::vector<std::string>> ailing;
   for (const v1::SpaceInfo& space : list.spaces()) {
     const bool young = std::abs(wall_ms - space.created_unix_ms()) < kFirstElectionMs;
-    if ((young && space.state() == "leaderless") || space.state() == "deleting") continue;
+    if (young && space.state() == "leaderless") continue;
     const auto* ailment = std::ranges::find_if(kAilments, [&](const Ailment& one) { return one.has(space); });
     if (ailment != std::end(kAilments)) ailing[ailment].push_back(space.settings().name());
   }
