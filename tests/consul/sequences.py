@@ -99,7 +99,7 @@ class Draw(random.Random):
 
     def kv_operation(self):
         key = self.choice(KEYS)
-        verb = self.choice("set set set cas lock unlock get get-tree check-index check-session check-not-exists delete delete-tree delete-cas".split())
+        verb = self.choice("set set cas lock unlock get get-tree check-index check-session check-not-exists delete delete-tree delete-cas".split())
         fields = {"Index": self.index(f"kv/{quoted(key)}")} if verb.endswith(("cas", "index")) else {}
         fields |= {"Session": self.session_id()} if verb.endswith(("lock", "session")) else {}
         fields |= self.some(0.6, Value=encoded(self.one("x", "y")), Flags=7) if verb in ("set", "cas", "lock", "unlock") else {}
