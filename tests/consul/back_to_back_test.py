@@ -11,7 +11,6 @@ import time
 
 import corners
 from comparison import Pair
-from meant import meant
 from sequences import THEMES, guarded_sequence, sequence, shrink
 from servers import PATIENCE_SECONDS, REAL, Consul, datacenter, needs_consul, run
 
@@ -23,7 +22,7 @@ shown = set()
 def side_by_side(size=1, acl=None):
     flags = [] if REAL or size == 1 else ["--election-timeout", "4s"]
     with Consul(1, AT_ONCE, acl=acl) as reference, datacenter(size, AT_ONCE if REAL else {}, flags=flags, acl=acl) as tested:
-        yield Pair(reference, tested, options.patience, meant)
+        yield Pair(reference, tested, options.patience)
 
 
 def shortened(pair, steps, difference, until=float("inf")):
@@ -55,7 +54,8 @@ def compare(pair, draw, share, fixed=()):
     until = time.monotonic() + options.shrink
     for difference, title, steps in sorted(samples, key=lambda sample: 0 if len(sample[2]) == 1 else sample[0].step):
         if difference.kind not in shown:
-            show(title, *shortened(pair, steps, difference, until))
+            fewer, found = shortened(pair, steps, difference, until)
+            show(title, fewer, found + [other for other, _, its in samples if its is steps and other.step == difference.step])
     assert not samples, f"{len({difference.kind for difference, *_ in samples})} kinds of difference"
 
 

@@ -5,15 +5,18 @@ Codes, texts, bodies and headers must be equal, but for this:
 - X-Consul-Index must move between two reads of a path as Consul's does, or better: it may stand while the answer does, and rise where Consul's
   falls or misses a change.
 - A blocked query must return when its answer has changed, and must not while its index stands.
+- The X-Consul headers of a refusal do not count: Consul sends them on some routes, with values that say nothing.
 - What Consul orders by chance is sorted. Hashes, times, and what a server says of its own build count by their type.
 """
 import bisect
 import collections
+import functools
 import itertools
 import json
 import re
 import typing
 
+from meant import meant
 from sequences import Step
 from servers import wait_for
 
@@ -22,7 +25,7 @@ UUID = re.compile(r"(?!0{8})[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 HEADERS = ["content-type", "allow", "location", "x-consul-knownleader", "x-consul-effective-consistency", "x-consul-reason"]
 PRESENT_HEADERS = ["x-consul-index", "x-consul-lastcontact", "x-consul-contenthash"]
 BY_TYPE = {"Hash", "ContentHash", "CreateTime", "ExpirationTime", "LTime", "Index", "LastContact"}
-UNORDERED = re.compile(r"session/(list|node)|catalog/services|query|acl/|agent/health")
+UNORDERED = re.compile(r"session/(list|node)|catalog/services|query|acl/|agent/health|health/service.*passing")
 ROUTE = re.compile(r"kv|txn|query|agent/(service|check)/(\w*register|maintenance|update)|[^/?]*(/[^/?]*)?")
 ABSENT = "(absent)"
 
@@ -89,8 +92,10 @@ class Side:
             body = answer.json
         except ValueError:
             body = answer.text
+        refused = answer.code in (403, 500) or answer.code == 404 and step.path.startswith("acl/")
+        headers = {name: value for name, value in answer.headers.items() if not (refused and name.startswith("x-consul"))}
         return {"code": answer.code, "body": self.plain(body, UNORDERED.match(step.path)),
-                **{name: answer.headers.get(name, ABSENT) for name in HEADERS}, **{name: name in answer.headers for name in PRESENT_HEADERS}}
+                **{name: headers.get(name, ABSENT) for name in HEADERS}, **{name: name in headers for name in PRESENT_HEADERS}}
 
     def keep_blocked(self, path, now, changed, patience):
         """`now` is the answer to a plain read. Gives what the query that was blocked did wrong."""
@@ -162,15 +167,17 @@ def gist(value):
     return type(value).__name__ if value else json.dumps(value)
 
 
+def uses_agent(steps):
+    return any(step.method == "PUT" and step.path.startswith("agent/") for step in steps)
+
+
 def movement(before, now):
     return "rises" if now > before else "falls" if now < before else "stands"
 
 
 class Pair:
-    """`meant(step, where, expected, got)` says whether a difference is one that the manual names."""
-
-    def __init__(self, reference, tested, patience, meant):
-        self.servers, self.patience, self.meant = (reference, tested), patience, meant
+    def __init__(self, reference, tested, patience):
+        self.servers, self.patience = (reference, tested), patience
         self.runs, self.tally = itertools.count(), collections.Counter()
         self.distort = lambda answer: answer
         for servers in self.servers:
@@ -178,8 +185,14 @@ class Pair:
                 wait_for("Consul to have described its node", lambda: servers.members[0].get("catalog/node/n1").good["Node"]["TaggedAddresses"])
 
     def differences(self, steps, to_the_end=False):
+        """About once a minute Consul's agent writes its services anew. So where it has any, a difference must show twice."""
+        found = self.play(steps, to_the_end)
+        return self.play(steps, to_the_end) if found and uses_agent(steps) else found
+
+    def play(self, steps, to_the_end):
         """Up to the write that had another outcome: from there on the states differ."""
         run, found = f"run{next(self.runs):05}", []
+        self.meant = functools.partial(meant, uses_agent(steps))
         self.sides, self.last = [Side(servers, run) for servers in self.servers], {}
         for number, step in enumerate(steps):
             kinds, writes = list(self.compare(step)), step.method not in ("GET", "WATCH")

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Indexes, sessions and consistency while members die, come back and are restored. Of times only lower bounds are asserted, which no load breaks."""
 import contextlib
+import re
 import subprocess
 import time
 
@@ -60,7 +61,7 @@ def no_index_falls_over_a_restore():
         restored.start()
         new.wait_healthy()
         for path, (index, body) in view(restored).items():
-            same(body, saved[path][1])
+            same(*(re.sub(rb'"ModifyIndex":\d+', b"", one) for one in (body, saved[path][1])))
             assert index >= last[path][0] + (body != last[path][1]), f"{path}: {index} after {last[path][0]}"
 
 

@@ -188,6 +188,8 @@ class Draw(random.Random):
     def policy(self, name):
         names = {"key": KEYS[1:4], "node": NODES, "service": SERVICES, "session": ["n1"], "event": ["<run>-stop"], "query": ["q1"]}
         rules = {}
+        if name != "p1":  # when Consul merges two rules about services, it changes them for all other tokens too
+            del names["service"]
         for kind in self.sample(list(names), 4):
             for form, what in self.sample([(f"{kind}_prefix", ""), (kind + self.one("", "_prefix"), self.choice(names[kind]))], self.one(1, 2, 2)):
                 rules.setdefault(form, {})[what] = {"policy": self.one("read", "write", "write", "deny")}
@@ -195,8 +197,10 @@ class Draw(random.Random):
         return {"Name": name, "Rules": self.one(hcl, hcl + '\nacl = "read" # and tokens', json.dumps(rules))}
 
     def token(self):
-        return {"Description": "drawn", "Policies": self.sample([{"Name": "p1"}, {"ID": "<p2>"}], self.one(1, 2)),
-                **self.some(0.2, ServiceIdentities=[{"ServiceName": "web"}], Roles=[{"Name": "r1"}])}
+        if self.random() < 0.2:
+            return {"Policies": [{"Name": "p2"}], "ServiceIdentities": [{"ServiceName": "web"}]}
+        policies = self.sample([{"Name": "p1"}, {"ID": "<p2>"}], self.one(1, 2))
+        return {"Description": "drawn", "Policies": policies, **self.some(0.3, Roles=[{"Name": "r1"}])}
 
     def acl(self):
         policy, token = self.one("p1", "p2"), self.one("t1", "t2")
