@@ -127,7 +127,8 @@ bool ConsulModel::Run(Verb verb, const real::Session& session) {
   return true;
 }
 
-bool ConsulModel::Run(Verb verb, const real::Check& check) {
+bool ConsulModel::Run(Verb verb, real::Check check) {
+  check.service_name.clear();  // it follows from the id, whatever was sent
   const bool orphan =
       !check.service_id.empty() && !state_.services.contains(real::OnNode(check.node, check.service_id));
   return !orphan && Write(verb, state_.checks, check);

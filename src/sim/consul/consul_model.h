@@ -58,7 +58,7 @@ class ConsulModel {
   bool Run(const coord::consul::Operation& operation);
   bool Run(Verb verb, coord::consul::Entry entry);
   bool Run(Verb verb, const coord::consul::Session& session);
-  bool Run(Verb verb, const coord::consul::Check& check);
+  bool Run(Verb verb, coord::consul::Check check);
   template <class Record>
   bool Write(Verb verb, std::map<std::string, Record>& table, Record record);
   bool MayLive(const coord::consul::Session& session) const;
