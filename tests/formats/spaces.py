@@ -1,0 +1,42 @@
+"""Spaces of every protocol, a restored and a deleted one, and a transaction across them. For tools/make_golden and golden_test.py."""
+import functools
+import json
+import subprocess
+import types
+from typing import Any
+
+import cluster
+import everything
+from everything import call, text
+
+PROTOCOLS = ("raft", "paxos", "zab")
+
+
+def within(member: Any, space: str) -> Any:
+    return types.SimpleNamespace(etcd=member.etcd, space=space)
+
+
+def listed(member: Any) -> dict[str, Any]:
+    return {space["settings"]["name"]: space["settings"] for space in call(member, "spaces/list", {}).get("spaces", [])}
+
+
+def quorate(member: Any, *words: str) -> Any:
+    return json.loads(subprocess.check_output([cluster.QUORATE, *words, "--endpoints", member.etcd, "--timeout", "60", "--json"]))
+
+
+def fill(member: Any, life: str) -> None:
+    names = [f"{protocol}-{life}" for protocol in PROTOCOLS]
+    for name, protocol in zip(names, PROTOCOLS):
+        quorate(member, "space", "create", name, "--protocol", protocol, "--quota", "9MiB")
+    for name in listed(member):
+        everything.fill_keys(everything.requests(within(member, name)), life)
+    call(member, "dtx/run", {"revisions": True, "parts": [{"space": name, "success": [{"request_put": {"key": text("all")}}]} for name in names]})
+    quorate(member, "space", "delete", names[0], "--confirm", names[0])
+    quorate(member, "space", "restore", names[0], "--deleted")
+    quorate(member, "space", "node", "n1", "--zone", life)
+
+
+def holdings(member: Any) -> dict[str, Any]:
+    def keys(name: str) -> Any:
+        return cluster.wait_for(name, functools.partial(call, within(member, name), "kv/range", everything.ALL))["kvs"]
+    return {name: {"settings": settings, "keys": keys(name)} for name, settings in cluster.wait_for("spaces", lambda: listed(member)).items()}

@@ -1,0 +1,89 @@
+#!/usr/bin/python3
+"""What becomes of spaces when copies, nodes or a keyspace are lost."""
+import json
+import signal
+
+from backup_test import BUMP, names, offline, refused
+from fleet import Fleet, run, wait_for
+
+PROTOCOLS = ("raft", "paxos", "zab")
+
+
+def a_space_goes_on_from_the_log_of_its_last_copy():
+    with Fleet(3) as fleet:
+        for name in (*PROTOCOLS, "forced"):
+            fleet.create(name, "--on", "n2,n3", "--protocol", name if name in PROTOCOLS else "raft")
+            fleet.put(name, "k", name)
+        refused("no majority is lost", fleet.quorate("space", "recover", "raft", check=False))
+        fleet.node("n3").kill()
+        fleet.node("n2").kill()
+        fleet.node("n2").start()  # what it had executed is in its log alone now, and nobody tells it that this is decided
+        wait_for("the survivor", lambda: [copy["role"] for copy in fleet.describe("raft")["copies"]] == ["follower", "unreachable"])
+
+        save = ("snapshot", "save", fleet.directory / "all.snap", "--all-spaces")
+        refused("--ignore", fleet.quorate(*save, check=False))
+        fleet.quorate(*save, "--ignore", "raft,paxos,zab,forced")
+        assert "n2 has it up to revision" in fleet.quorate("space", "recover", "raft", "--dry-run").stderr
+        assert fleet.describe("raft")["state"] == "leaderless"
+        for name in PROTOCOLS:
+            fleet.quorate("space", "recover", name, "--on", "n1,n2")
+            assert fleet.get(name, "k") == name
+            assert int(fleet.put(name, "k", "new")["header"]["revision"]) > BUMP
+        fleet.call("spaces/delete", {"name": "forced", "confirm": "forced", "force": True})
+        wait_for("its file", lambda: "forced" in fleet.quorate("space", "deleted").stdout)
+        fleet.quorate("space", "restore", "back", "--deleted", "--of", "forced", "--on", "n1")
+        assert fleet.get("back", "k") == "forced"
+
+        fleet.node("n3").start()
+        wait_for("the old groups to go", lambda: names(fleet) == sorted((*PROTOCOLS, "back")))
+        assert [fleet.get(name, "k", fleet.node("n3")) for name in PROTOCOLS] == ["new"] * 3
+
+
+def a_recovered_cluster_keeps_the_spaces_of_its_survivor_and_names_the_others():
+    with Fleet(3) as fleet:
+        survivor = fleet.node("n1")
+        for name in (*PROTOCOLS, "far"):
+            fleet.create(name, *(("--protocol", name, "--on", "n1,n2") if name in PROTOCOLS else ("--on", "n3")))
+            fleet.put(name, "stored", name)
+        survivor.kill(signal.SIGTERM)
+        survivor.start()
+        for name in PROTOCOLS:
+            fleet.put(name, "logged", name)
+        for member in fleet.members:
+            member.kill()
+        assert "NO copy of these, which are left out: far" in offline("recover", "--data-dir", survivor.data_dir, "--dry-run").stdout
+        report = json.loads(offline("recover", "--data-dir", survivor.data_dir, "--json").stdout)
+        assert (report["spaces"], report["spaces_left_out"]) == (sorted(PROTOCOLS), ["far"]), report
+        survivor.start()
+        for name in PROTOCOLS:
+            assert (fleet.get(name, "stored"), fleet.get(name, "logged")) == (name, name)
+            assert int(fleet.put(name, "k", "new")["header"]["revision"]) > BUMP
+        assert wait_for("the list", lambda: names(fleet)) == sorted(PROTOCOLS)
+        wait_for("the node to be up", lambda: [node["state"] for node in fleet.call("spaces/list").get("nodes", [])] == ["up"])
+        refused("no whole copy", fleet.quorate("space", "restore", "far", "--from-data-dir", report["kept_in"], check=False))
+        fleet.quorate("space", "restore", "far", "--from-data-dir", fleet.node("n3").data_dir, "--on", "n1")
+        assert fleet.get("far", "stored") == "far"
+
+
+def after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_broken():
+    with Fleet(3) as fleet:
+        victim, file = fleet.node("n1"), fleet.directory / "a.snap"
+        fleet.put("default", "k", "v")
+        fleet.quorate("space", "save", "default", file)
+        fleet.quorate("space", "restore", "shared", file, at=victim)  # so the log does not have their beginning
+        fleet.quorate("space", "restore", "lone", file, "--on", "n1", at=victim)
+        fleet.wait_serving("shared")
+        victim.kill(signal.SIGTERM)
+        (victim.data_dir / "keyspace/db/CURRENT").write_text("garbage")
+        victim.start()
+        wait_for("its state", lambda: all(int(copy.get("applied", 0)) for copy in fleet.describe("shared")["copies"]))
+        assert fleet.get("shared", "k", victim) == "v"
+        wait_for("the lone one to be named", lambda: fleet.describe("lone")["copies"][0]["role"] == "broken")
+        fleet.quorate("space", "restore", "lone", file, "--replace")
+        assert fleet.get("lone", "k") == "v"
+        wait_for("the broken one to go", lambda: names(fleet) == ["lone", "shared"])
+
+
+if __name__ == "__main__":
+    run([a_space_goes_on_from_the_log_of_its_last_copy, a_recovered_cluster_keeps_the_spaces_of_its_survivor_and_names_the_others,
+         after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_broken])
