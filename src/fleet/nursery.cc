@@ -193,26 +193,38 @@ void Nursery::Tick() {
   for (const auto& [group, row] : site_.table().all()) {
     if (row.phase != coord::Space::Phase::kPlanted) continue;
     settled_at_ = 0;
-    if (fleet_.copies().Find(group) != nullptr) LetServe(row);
+    if (fleet_.copies().Find(group) == nullptr) continue;
+    coord::Space space = row;
+    if (space.name.ends_with(kReplacing)) space.name.resize(space.name.size() - kReplacing.size());
+    const coord::Space* named = site_.table().Named(space.name);
+    const GroupId holder = named == nullptr ? group : named->group;
+    ++awaited_;
+    fleet_.census().Take(holder, [this, alive = std::weak_ptr(alive_), space, holder](const Reports& reports) {
+      if (alive.expired()) return;
+      --awaited_;
+      const CopyReport* foremost = Foremost(reports, holder);
+      LetServe(space, foremost != nullptr && foremost->leads);
+    });
   }
 }
 
 // Where one is replaced, both rows are proposed together. If the first is refused so is the second, for its name.
-void Nursery::LetServe(coord::Space space) {
+void Nursery::LetServe(coord::Space space, bool old_is_led) {
+  const coord::Space* planted = site_.table().Find(space.group);
+  if (planted == nullptr || planted->version != space.version) return;
   const auto put = [this](coord::Space row) {
     ++awaited_;
     site_.Put(std::move(row), [this, alive = std::weak_ptr(alive_)](const Status&) {
       if (!alive.expired()) --awaited_;
     });
   };
-  if (space.name.ends_with(kReplacing)) space.name.resize(space.name.size() - kReplacing.size());
   if (const coord::Space* named = site_.table().Named(space.name); named != nullptr && named->group != space.group) {
     coord::Space old = *named;
     old.name.append(kReplaced).append(std::to_string(old.group.value));
     space.ports = std::exchange(old.ports, {});
     const bool serves = old.phase == coord::Space::Phase::kServing;
     if (serves) ++old.generation;
-    const bool closes = serves && MajorityIsHeard(old.voters, fleet_.keeper().nodes());
+    const bool closes = serves && old_is_led && MajorityIsHeard(old.voters, fleet_.keeper().nodes());
     old.phase = closes ? coord::Space::Phase::kClosing : coord::Space::Phase::kForced;
     put(std::move(old));
   }

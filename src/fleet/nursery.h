@@ -37,7 +37,7 @@ class Nursery {
   void OnWhole(GroupId group, const Status& status);
   void GiveUp(GroupId group, const Status& why);
   Done Then(GroupId group, void (Nursery::*step)(GroupId, const Status&));
-  void LetServe(coord::Space space);
+  void LetServe(coord::Space space, bool old_is_led);
 
   Fleet& fleet_;
   Site& site_;

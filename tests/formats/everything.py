@@ -19,6 +19,8 @@ TABLE_LOCAL, TABLE_META, TABLE_TIME, TABLE_TOKEN, TABLE_KV, TABLE_VALUE = 0, 1, 
 def call(member, path, body, token=""):
     """One request to the JSON gateway."""
     request = urllib.request.Request(f"http://{member.etcd}/v3/{path}", json.dumps(body).encode(), {"Authorization": token} if token else {})
+    if hasattr(member, "space"):
+        request.add_header("quorate-space", member.space)
     with urllib.request.urlopen(request, timeout=60) as answer:
         return json.load(answer)
 

@@ -14,6 +14,7 @@ import urllib.error
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "process"))
+import spaces  # noqa: E402
 import znodes  # noqa: E402
 from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
 from everything import (PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,  # noqa: E402
@@ -162,6 +163,24 @@ def znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapsh
             assert znodes.holdings(port, expected["session"]) == expected["tree"], snapshot
 
 
+def spaces_of_an_earlier_build_are_opened_and_restored():
+    expected = json.loads((HERE / "spaces-1.json").read_text())
+    with Cluster(1, protocol="raft", start=False) as cluster:
+        member, snapshot = cluster.members[0], cluster.directory / "all.snap"
+        subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "spaces-1.tar.xz")], check=True)
+        deleted, = member.data_dir.glob("deleted/raft-b.*.snap")
+        assert json.loads(subprocess.check_output([QUORATE, "snapshot", "verify", deleted, "--json"]))["keys"] == len(expected["raft-b"]["keys"])
+        for how in (signal.SIGTERM, signal.SIGKILL):
+            member.start()
+            assert spaces.holdings(member) == expected
+            member.kill(how)
+        shutil.rmtree(member.data_dir)
+        snapshot.write_bytes(golden_snapshot("spaces-1"))
+        subprocess.check_output([QUORATE, "snapshot", "restore", snapshot, "--name", "n1", "--data-dir", member.data_dir])
+        member.start()
+        assert spaces.holdings(member) == expected
+
+
 def a_snapshot_file_is_restored():
     expected = json.loads((HERE / "keyspace-1.json").read_text())
     with Cluster(1, start=False) as cluster:
@@ -205,6 +224,6 @@ def records_of_several_models_are_restored_and_given_on():
 if __name__ == "__main__":
     run([a_log_written_before_there_was_a_keyspace_on_disk_is_opened, a_directory_with_a_released_log_and_a_keyspace_is_opened,
          a_snapshot_file_is_restored, records_of_several_models_are_restored_and_given_on,
-         znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot,
+         znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE)])

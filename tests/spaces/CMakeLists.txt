@@ -6,3 +6,5 @@ quorate_labelled_test(spaces.thousand matrix raft /usr/bin/python3 ${CMAKE_CURRE
 quorate_protocol_command(spaces.doors raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/doors_test.py)
 quorate_labelled_test(spaces.isolation process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/isolation_test.py)
 quorate_labelled_test(spaces.idle_doors matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/idle_doors_test.py)
+quorate_process_test(spaces.backup backup_test.py)
+quorate_process_test(spaces.loss loss_test.py)

@@ -139,8 +139,7 @@ class FleetBackups final : public Backups {
 
   // Also one space alone: a transaction that was answered may not have written there yet.
   void PinTogether(const v1::BackupParts& parts, const fleet::Done& done) {
-    const bool transacts = site_.first_group.machine().feature_level() >= coord::kTransactionsLevel;
-    if (!transacts || parts.parts(0).with_log()) return PinEach(parts, done);
+    if (parts.parts(0).with_log()) return PinEach(parts, done);
     std::vector<GroupId> groups;
     for (const v1::BackupPart& part : parts.parts()) groups.emplace_back(part.space_id());
     transactions_.CloseGate(std::move(groups), kGateMs, [this, parts, done](const Result<fleet::Gate>& gate) {
