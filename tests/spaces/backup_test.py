@@ -45,6 +45,7 @@ def restore_cluster(fleet, file):
     for member in fleet.members:
         done = offline("snapshot", "restore", file, "--name", member.name, "--data-dir", member.data_dir, "--protocol", fleet.protocol, *members)
         member.start()
+    wait_for("its members", lambda: len(fleet.call("spaces/list").get("nodes", [])) == fleet.size)
     fleet.wait_healthy()
     return done
 

@@ -74,7 +74,8 @@ def after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_brok
         fleet.quorate("space", "restore", "lone", file, "--on", "n1", at=victim)
         fleet.wait_serving("shared")
         victim.kill(signal.SIGTERM)
-        (victim.data_dir / "keyspace/db/CURRENT").write_text("garbage")
+        for table in victim.data_dir.glob("keyspace/db/*.sst"):
+            table.write_bytes(bytes(table.stat().st_size))
         victim.start()
         wait_for("its state", lambda: all(int(copy.get("applied", 0)) for copy in fleet.describe("shared")["copies"]))
         assert fleet.get("shared", "k", victim) == "v"
