@@ -102,8 +102,8 @@ class BackupCommand {
   Status Recover() {
     const Result<v1::SpaceInfo> space = spaces_.Describe(arguments_.name);
     RETURN_IF_ERROR(space.status());
-    RETURN_IF_ERROR(CheckLost(*space));
     RETURN_IF_ERROR(MakeScratch());
+    RETURN_IF_ERROR(CheckLost(*space));
     const auto reach = [](const FoundState& one) {
       return std::pair(one.state.header.meta.ballot.number, one.state.header.meta.last);
     };
@@ -129,14 +129,13 @@ class BackupCommand {
   }
 
  private:
-  // A leader that sleeps may not have noticed yet, so the copies are counted.
-  static Status CheckLost(const v1::SpaceInfo& space) {
-    const auto count = [&](const char* role) {
-      return std::ranges::count(space.copies(), role, &v1::SpaceInfo::Copy::role);
+  // A node that is only slow has no role in `space`, so the group itself is asked too.
+  Status CheckLost(const v1::SpaceInfo& space) {
+    const auto votes = [](const v1::SpaceInfo::Copy& copy) {
+      return copy.role() == "leader" || copy.role() == "follower";
     };
-    const bool lost = space.leader().empty() || count("leaving") + count("arriving") == 0;
-    if (lost && 2 * (count("leader") + count("follower")) <= space.copies_size()) return {};
-    return Status::FailedPrecondition("no majority is lost: most copies of space " + space.settings().name() +
+    if (2 * std::ranges::count_if(space.copies(), votes) <= space.copies_size() && !SaveTo(NewPath()).ok()) return {};
+    return Status::FailedPrecondition("no majority is lost: most copies of space " + arguments_.name +
                                       " answer. Nothing was changed");
   }
 
