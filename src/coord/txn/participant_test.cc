@@ -106,6 +106,16 @@ TEST_F(ParticipantTest, AKeyThatCameAndWentHasChanged) {
   EXPECT_TRUE(unchanged("stays", ""));
 }
 
+TEST_F(ParticipantTest, WhoWasOvertakenNeitherWaitsNorHolds) {
+  PreparePart stale = PartOf(TermsOf(2), Doing({PutOf("k")}));
+  stale.unchanged = {{"k", "", m_.Put("k", "1")}};
+  m_.Put("k", "2");
+  Prepare(1, {PutOf("k")});
+  EXPECT_FALSE(Voted(stale).standing.compares_hold);
+  Settle(1);
+  EXPECT_TRUE(Do(PutOf("k")).status.ok());
+}
+
 TEST_F(ParticipantTest, ALeaseThatItUsesOrWhoseKeysItHoldsEndsAfterIt) {
   m_.Put("read", "v", 1);
   Prepare(1, {RangeRequest{"read", ""}, PutOf("written", 2)});

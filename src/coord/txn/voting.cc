@@ -57,11 +57,23 @@ Result<Vote> RunAlone(const Terms& terms, const TxnRequest& request, bool hold, 
   return VoteOfEnded(outcome, false);
 }
 
+// Whatever anybody writes from now on, it fails and does nothing here. Where many want the same keys most are such, and
+// must not stand in the way of the one that is not.
+bool IsFutile(const Terms& terms, const PreparePart& part, const store::Keyspace& keys) {
+  const auto overtaken = [&keys](const Unchanged& range) {
+    return range.since < keys.revision() && keys.ChangedSince(range.key, range.end, range.since);
+  };
+  return part.request->failure.empty() && (terms.compares_failed || std::ranges::any_of(part.unchanged, overtaken));
+}
+
 Result<Vote> VoteAnew(Terms terms, const PreparePart& part, const Execution& run) {
   Participant& participant = *run.state.participant;
   RETURN_IF_ERROR(CheckPart(run.state, part));
   const bool hold = !terms.compares_failed && ComparesOfPartHold(run.state, part, nullptr);
   Holds needs = NeedsOf(run.state, part, run.envelope.fences, hold);
+  if (!hold && IsFutile(terms, part, run.keys())) {
+    std::erase_if(needs, [](const Hold& one) { return one.of == Hold::Of::kKeys; });
+  }
   needs.push_back({Hold::Of::kId, true, terms.id});
   RETURN_IF_ERROR(participant.AdmitPart(terms, needs));
   if (terms.way == Way::kAlone) return RunAlone(terms, *part.request, hold, run);
