@@ -3,6 +3,7 @@
 #include <optional>
 #include <variant>
 
+#include "fleet/router.h"
 #include "replica/peer_message.h"
 #include "replica/snapshot_message.h"
 #include "sim/describe_parts.h"
@@ -109,6 +110,12 @@ std::string DescribeEntry(const Entry& entry) {
 }
 
 Described DescribeFrame(consensus::Protocol protocol, const Bytes& frame) {
+  using fleet::Channel;
+  for (const auto& [channel, name] :
+       {std::pair(Channel::kHeartbeat, "Heartbeat of a node"), std::pair(Channel::kCopies, "Consensus of a space"),
+        std::pair(Channel::kCensus, "Census"), std::pair(Channel::kRemote, "Call to a space")}) {
+    if (frame.view().starts_with(fleet::Router::Frame(channel).str())) return {name, "", Text(frame.size(), " bytes")};
+  }
   constexpr GroupId kGroup{1};  // GroupOptions' default
   const std::optional<replica::PeerMessage> message = replica::DecodePeerMessage(kGroup, frame);
   return message ? std::visit(HostDescriber(protocol), *message) : Unknown(frame);

@@ -98,6 +98,18 @@ def a_failed_run_opens_at_its_violation(simulator, folder, shots):
     page.close()
 
 
+def held_keys_are_shown_for_both_ways_to_commit(simulator, folder):
+    path = folder / "held.html"
+    assert simulate(simulator, path, "--commit", "classic", "--seed", "3") == 0
+    page = Page(path.as_uri())
+    assert {"classic", "one round"} <= set(page.run("holds.map(hold => hold.way)"))
+    page.key("h")
+    details = page.run("document.getElementById('details').innerText")
+    assert "held in s" in details and "asked at member" in details, details
+    assert page.errors == [], page.errors
+    page.close()
+
+
 def main():
     if shutil.which("chromium") is None:
         print("skipped: there is no chromium (tools/install-packages browser)")
@@ -108,6 +120,7 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         a_run_is_shown_and_what_is_clicked_is_told(sys.argv[1], pathlib.Path(folder), shots)
         a_failed_run_opens_at_its_violation(sys.argv[1], pathlib.Path(folder), shots)
+        held_keys_are_shown_for_both_ways_to_commit(sys.argv[1], pathlib.Path(folder))
     print("the trace page works")
     return 0
 
