@@ -84,15 +84,20 @@ class Decoder {
 }  // namespace
 
 void AppendBase64(std::string_view bytes, std::string* out) {
-  out->reserve(out->size() + (bytes.size() + 2) / 3 * 4);
-  for (; !bytes.empty(); bytes.remove_prefix(std::min<std::size_t>(3, bytes.size()))) {
-    std::uint32_t group = 0;
-    for (std::size_t i = 0; i < 3; ++i)
-      group = group << 8 | (i < bytes.size() ? static_cast<unsigned char>(bytes[i]) : 0);
-    for (std::size_t i = 0; i < 4; ++i) {
-      out->push_back(i <= bytes.size() ? kAlphabet[group >> (18 - 6 * i) & 0x3f] : '=');
-    }
+  const std::size_t begin = out->size();
+  out->resize(begin + (bytes.size() + 2) / 3 * 4);
+  char* to = out->data() + begin;
+  const auto byte = [bytes](std::size_t at) -> std::uint32_t {
+    return at < bytes.size() ? static_cast<unsigned char>(bytes[at]) : 0;
+  };
+  for (std::size_t at = 0; at < bytes.size(); at += 3) {
+    const std::uint32_t group = byte(at) << 16 | byte(at + 1) << 8 | byte(at + 2);
+    *to++ = kAlphabet[group >> 18];
+    *to++ = kAlphabet[group >> 12 & 0x3f];
+    *to++ = kAlphabet[group >> 6 & 0x3f];
+    *to++ = kAlphabet[group & 0x3f];
   }
+  std::fill(to - (3 - bytes.size() % 3) % 3, to, '=');
 }
 
 bool DecodeBase64(std::string_view text, std::string* bytes, std::string* error) {

@@ -24,8 +24,10 @@ std::string ChunkHead(std::size_t length) {
 }  // namespace
 
 std::string FormatHead(const HttpResponse& response, H1Head how) {
-  std::string head = "HTTP/1.1 " + std::to_string(response.status) + " " +
-                     std::string(http::obsolete_reason(static_cast<http::status>(response.status)));
+  std::string head;
+  head.reserve(255);
+  head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
+  head += std::string_view(http::obsolete_reason(static_cast<http::status>(response.status)));
   const auto add = [&head](std::string_view name, std::string_view value) {
     head.append("\r\n").append(name).append(": ").append(value);
   };
@@ -35,7 +37,8 @@ std::string FormatHead(const HttpResponse& response, H1Head how) {
   if (how.length.has_value()) add("Content-Length", std::to_string(*how.length));
   if (!how.keep_alive) add("Connection", "close");
   if (how.keep_alive && how.http10) add("Connection", "keep-alive");
-  return head += "\r\n\r\n";
+  head += "\r\n\r\n";
+  return head;
 }
 
 H1Exchange::~H1Exchange() {
