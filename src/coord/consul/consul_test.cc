@@ -162,6 +162,18 @@ TEST(ConsulStateTest, TombstonesAreBoundedAndNoIndexFalls) {
   EXPECT_LE(state.rows().count<Gap>(), 92U);  // one more than keys were ever left
 }
 
+TEST(ConsulStateTest, ALargeTreeLeavesOneGap) {
+  Harness state;
+  Operations operations{Op(Verb::kSet, Entry{"u"})};
+  for (std::size_t at = 0; at <= kTombstonesKept; ++at)
+    operations.push_back(Op(Verb::kSet, Entry{"t/" + std::to_string(at)}));
+  ASSERT_TRUE(state.Do(operations) && state.Do({Op(Verb::kDeleteTree, Entry{"t/"})}));
+  EXPECT_EQ(state.rows().count<Gap>() + state.rows().count<Tombstone>(), 1U);
+  EXPECT_EQ(IndexOf(state.rows(), TopicOf(About::kKey, "t/77")), state.index());
+  EXPECT_EQ(IndexOfKeys(state.rows(), "t"), state.index());
+  EXPECT_EQ(IndexOfKeys(state.rows(), "u"), state.index() - 1);
+}
+
 TEST(ConsulStateTest, ATimerKeepsWhatItHadLeftWhereTimeBeginsAnew) {
   const std::string row = Pack(Timer{"s", 70}).bytes;
   EXPECT_EQ(RowFromTimeZero("\x04s", row, 50), Pack(Timer{"s", 20}).bytes);

@@ -37,27 +37,25 @@ bool IsAlive(const Store& store, std::string_view topic) {
 bool AreNeighbours(const Store& store, const std::string& low, const std::string& high) {
   if (low[0] != high[0]) return false;
   if (IsOfKey(low)) {
-    const Entry* next = store.All<Entry>({}, low.substr(1)).first();
-    return next == nullptr || next->key > high.substr(1);
+    const Entry* next = store.All<Entry>({}, std::string_view(low).substr(1)).first();
+    return next == nullptr || next->key > std::string_view(high).substr(1);
   }
   const Mark* next = store.All<Mark>({}, low).first();
   return next == nullptr || next->topic > high;
 }
 
-void MergeIntoGap(Store& store, const Tombstone& oldest) {
-  Gap gap{oldest.topic, oldest.topic, oldest.index};
+void AddGap(Store& store, Gap gap) {
   const auto take = [&](const Gap& other) {
     gap = {std::min(gap.first, other.first), std::max(gap.last, other.last), std::max(gap.index, other.index)};
     store.Erase<Gap>(other.last);
   };
-  while (const Gap* above = store.All<Gap>({}, gap.last).first()) {
+  while (const Gap* above = store.All<Gap>({}, gap.first).first()) {
     if (above->first > gap.last && !AreNeighbours(store, gap.last, above->first)) break;
     take(*above);
   }
   const Gap* below = store.Before<Gap>(gap.first);
   if (below != nullptr && AreNeighbours(store, below->last, gap.first)) take(*below);
   store.Put(std::move(gap));
-  store.Erase<Tombstone>(oldest.topic);
 }
 
 }  // namespace
@@ -106,17 +104,30 @@ Index IndexOfCatalog(const Store& store) {
   return index;
 }
 
+// The keys of a large tree become gaps at once: their tombstones would only push each other out.
 void MarkChanged(Store& store, const Texts& topics, Index index) {
+  std::vector<Gap> gaps;
   for (const std::string& topic : topics) {
+    if (store.Find<Tombstone>(topic) != nullptr) store.Erase<Tombstone>(topic);
     if (topic.empty() || IsAlive(store, topic)) {
       if (!IsOfKey(topic)) store.Put(Mark{topic, index});
-      if (store.Find<Tombstone>(topic) != nullptr) store.Erase<Tombstone>(topic);
-    } else {
+    } else if (!IsOfKey(topic)) {
       store.Erase<Mark>(topic);
-      if (IsOfKey(topic) || !QUORATE_BUG(consul_index_goes_with_service)) store.Put(Tombstone{topic, index});
+      if (!QUORATE_BUG(consul_index_goes_with_service)) store.Put(Tombstone{topic, index});
+    } else if (topics.size() <= kTombstonesKept) {
+      store.Put(Tombstone{topic, index});
+    } else if (!gaps.empty() && AreNeighbours(store, gaps.back().last, topic)) {
+      gaps.back().last = topic;
+    } else {
+      gaps.push_back({topic, topic, index});
     }
   }
-  while (store.count<Tombstone>() > kTombstonesKept) MergeIntoGap(store, *store.Linked<Tombstone>(By::kOrder).begin());
+  for (Gap& gap : gaps) AddGap(store, std::move(gap));
+  while (store.count<Tombstone>() > kTombstonesKept) {
+    const Tombstone& oldest = *store.Linked<Tombstone>(By::kOrder).begin();
+    AddGap(store, {oldest.topic, oldest.topic, oldest.index});
+    store.Erase<Tombstone>(oldest.topic);
+  }
 }
 
 }  // namespace quorate::coord::consul

@@ -4,7 +4,7 @@
 //
 // Made by Execute for one command. Thread rule: the store's. Deterministic.
 //
-// Invariant: clients' records change by Keep and Drop alone, which note the topics that this touches.
+// Invariant: each change of a client's record ends in Keep, Drop or Import, which note the topics that it touches.
 #pragma once
 
 #include <cstdint>

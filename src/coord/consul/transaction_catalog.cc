@@ -34,7 +34,10 @@ Status Transaction::Set(Node node) {
   if (!node.id.empty()) {
     const Node* same = store_.Linked<Node>(By::kName, Lower(node.id)).first();
     RETURN_IF_ERROR(CheckNameIsFree(store_, node, same != nullptr));
-    if (same != nullptr && KeyOf(*same) != KeyOf(node)) Delete(*same);
+    if (same != nullptr && KeyOf(*same) != KeyOf(node)) {  // it keeps its age, and nothing else
+      Delete(*same);
+      store_.Put(Node{.name = node.name, .create_index = same->create_index});
+    }
   }
   return KeepAndShow(std::move(node));
 }

@@ -24,6 +24,7 @@ class RulesParser {
   RulesParser(std::string_view text, Syntax syntax) : in_(text), syntax_(syntax) {}
 
   Result<std::vector<Rule>> Run() && {
+    in_.Take("\xef\xbb\xbf");  // as editors on Windows begin a file
     if (in_.Take("{")) Block(0);
     while (!in_.AtEnd()) Member(0);
     if (!in_.fault().empty()) return Error("Failed to parse ACL rules: " + in_.fault());

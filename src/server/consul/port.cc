@@ -32,7 +32,7 @@ std::string OwnAddress(const ServeConfig& config, const std::vector<ClientAddres
 struct DescriptorShares {
   DescriptorShares(const Port::Surroundings& around, bool has_dns)
       : checks(around.config.consul->check_networks.empty() ? 0 : around.descriptors / 8 + 1),
-        dns(has_dns ? around.descriptors / 16 + 1 : 0),
+        dns(has_dns ? around.descriptors / 32 + 1 : 0),
         http(around.descriptors - std::min(around.descriptors, checks + dns)) {}
   std::size_t checks, dns, http;
 };
