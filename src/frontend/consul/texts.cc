@@ -115,9 +115,8 @@ bool IsUuid(std::string_view text) {
 }
 
 Status CheckId(const std::string& of, std::string_view id) {
-  if (IsUuid(id)) return {};
-  return Error("failed " + of +
-               " lookup: index error: " + (id.size() == kUuidLength ? "Invalid UUID" : "UUID must be 36 characters"));
+  if (id.size() == kUuidLength) return {};  // any such is merely unknown: clients ask for 36 ones
+  return Error("failed " + of + " lookup: index error: UUID must be 36 characters");
 }
 
 bool IsPlainName(std::string_view text) {
