@@ -18,7 +18,7 @@ from fleet import PATIENCE_SECONDS, QUORATE, b64, free_ports, run, wait_for
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl
-from tenant import NO_EDGES, Tenant, Watch, refused, three_nodes
+from tenant import NO_EDGES, Tenant, Watch, refused, settle_in, three_nodes
 import dns_wire
 from websocket import WebSocket
 
@@ -48,7 +48,7 @@ def create(name, on, *flags):
     ports = free_ports(len(flags))
     fleet.create(name, "--on", on, *(f"{flag}=:{port}" for flag, port in zip(flags, ports)))
     wait_for("its ports", lambda: all(listens(node.host, port) for node in fleet.members for port in ports))
-    fleet.put(name, "whose", name)
+    settle_in(fleet, name)
     return ports
 
 

@@ -8,7 +8,7 @@ import urllib.request
 import grpc
 from fleet import PATIENCE_SECONDS, QUORATE, Fleet, b64, free_ports, run, wait_for
 from certificates import Ca
-from tenant import EDGES, Tenant, Watch, refused, three_nodes
+from tenant import EDGES, Tenant, Watch, refused, settle_in, three_nodes
 
 MIB = b"x" * (1 << 20)
 
@@ -16,7 +16,7 @@ MIB = b"x" * (1 << 20)
 def create(*names, flags=()):
     for name in names:
         fleet.create(name, "--on", "n1", *flags)
-        fleet.put(name, "whose", name)
+        settle_in(fleet, name)
 
 
 def a_token_holds_in_its_own_space_only():
@@ -96,7 +96,7 @@ def secure_node():
         lone.create("red", "--listen", node.red, "--listen-consul", node.consul)
         lone.create("blue")
         for name in ("red", "blue", "default"):
-            lone.put(name, "whose", name)
+            settle_in(lone, name)
 
         def tenant(server_name, space=None, user="nobody", address=secure):
             own, own_key = ca.issue(user)

@@ -29,6 +29,12 @@ def three_nodes(*flags, prepare=lambda fleet: None):
                 raise
 
 
+def settle_in(fleet, name):
+    """A new space takes puts a moment before it has its feature level, which alarms, locks and users need."""
+    wait_for("its level", lambda: fleet.call("maintenance/alarm", {"action": "DEACTIVATE", "alarm": "NOSPACE"}, name))
+    fleet.put(name, "whose", name)
+
+
 def refused(words, call, *arguments, **options):
     try:
         answer = call(*arguments, **options)
