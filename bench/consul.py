@@ -57,7 +57,7 @@ def connect(address: str) -> contextlib.closing[http.client.HTTPConnection]:
     return contextlib.closing(http.client.HTTPConnection(address, timeout=servers.PATIENCE_SECONDS))
 
 
-class Datacenter(servers.Cluster):  # type: ignore[misc]
+class Datacenter(servers.Cluster):  # type: ignore[misc, name-defined]
     """`clients` are the ports of the HTTP API."""
 
     def healthy(self, client: str) -> bool:
@@ -68,7 +68,7 @@ class Datacenter(servers.Cluster):  # type: ignore[misc]
     def leading(self) -> str:
         with connect(self.clients[0]) as connection:
             members = json.loads(call(connection, "GET", "operator/raft/configuration"))["Servers"]
-        return next(self.clients[int(member["Node"][1:]) - 1] for member in members if member["Leader"])
+        return next(str(self.clients[int(member["Node"][1:]) - 1]) for member in members if member["Leader"])
 
     def cpu_seconds(self) -> float:
         stats = [pathlib.Path(f"/proc/{process.pid}/stat").read_text().split() for process in self.processes]
@@ -116,7 +116,8 @@ def blocked(cluster: Datacenter) -> tuple[float, str]:
             answered.register(one, select.POLLIN)
         if answered.poll(2000):
             sys.exit(f"{cluster.name} does not keep {MANY} queries blocked")
-        return (cluster.resident_mib() - before) * 2**20 / 1000 / MANY, ""
+        grown_mib = cluster.resident_mib() - before
+    return grown_mib * 2**20 / 1000 / MANY, ""
 
 
 def checks(cluster: Datacenter) -> tuple[float, str]:

@@ -269,7 +269,7 @@ std::vector<SeededBug> ConsulBugs() {
       {"consul_expiry_overtakes_renewal",
        "a session ends although a renewal was executed after the leader found it due",
        "a renewal that was answered is a promise",
-       {"model"}},
+       {"model", "consul-index"}},
       {"consul_anybody_releases",
        "a session releases a lock that another holds",
        "Consul's manual of /v1/kv: release needs the holder's session",
