@@ -126,7 +126,8 @@ def busy(arguments: argparse.Namespace) -> Rows:
             with slices.held(cluster.processes[0].pid, 8, 12) if reactors else contextlib.nullcontext():
                 rounds = [[load(cluster, puts + spaces)["ops_per_s"] for spaces in ("100", "1")] for _ in range(arguments.rounds)]
         many, one = (statistics.median(column) for column in zip(*rounds))
-        yield f"puts/s of 100 spaces and of one, 256 connections, {title}", f"{many:,.0f} / {one:,.0f} = {many / one:.2f}", f"{target}", many >= target * one
+        yield (f"puts/s of 100 spaces and of one, 256 connections, {title}", f"{many:,.0f} / {one:,.0f} = {many / one:.2f}", f"{target}",
+               many >= target * one)
 
 
 def footprint(clusters: list[Any], spaces: list[tuple[Any, str]]) -> tuple[float, float, float]:
