@@ -24,6 +24,7 @@ servers: typing.Any = importlib.import_module("servers")  # which has no types
 
 SPACES = [f"s{i}" for i in range(8)]
 COUNTS, MANY, WARMUP_SECONDS = (1, 2, 4, 8), 64, 0.15
+CROWD_WARMUP_SECONDS = 1.5  # all begin at once, and their pauses have to grow
 KINDS = {"one round": "", "classic": "--commit classic", "reading": "--read-only"}
 
 
@@ -55,8 +56,9 @@ def across(count: int, clients: int, more: str = "") -> str:
 
 def tables(cluster: typing.Any, seconds: float, rounds: int) -> typing.Iterator[str]:
     def bench(words: str) -> typing.Any:
+        warmup = CROWD_WARMUP_SECONDS if words == crowd else WARMUP_SECONDS
         report = json.loads(subprocess.check_output([servers.QUORATE, "bench", *words.split(), "--json", "--seconds", str(seconds),
-                                                     "--warmup", str(WARMUP_SECONDS), "--endpoints", ",".join(cluster.clients)]))
+                                                     "--warmup", str(warmup), "--endpoints", ",".join(cluster.clients)]))
         if report["error_count"]:
             print(f"{words}: {report['errors']}", file=sys.stderr)
         return report

@@ -18,7 +18,8 @@ namespace {
 using std::chrono::nanoseconds;
 using std::chrono::steady_clock;
 
-constexpr nanoseconds kConflictPauseMax = std::chrono::milliseconds(500);
+constexpr int kTriesPerPause = 16;                                  // at first
+constexpr nanoseconds kConflictPauseMax = std::chrono::seconds(1);  // to which it grows
 
 class OneTry final : public Draft {
  public:
@@ -113,8 +114,9 @@ Reply<CommittedAcross> Transact(Client& client, const std::function<void(Draft&)
     if (!end.ok() || end->succeeded) return end;
     // In units of a try, which is as long as others need to get through, however far away the cluster is.
     const nanoseconds took = steady_clock::now() - tried;
-    pause = std::min(4 * std::max(pause, took), kConflictPauseMax);
-    if (steady_clock::now() - began + pause + took >= options.timeout) {
+    const nanoseconds left = options.timeout - (steady_clock::now() - began);
+    pause = std::min(std::max(kTriesPerPause * took, std::min(4 * pause, kConflictPauseMax)), left / 4);
+    if (left < 2 * took) {
       return Error{ErrorCode::kAborted, "others changed what was read, in each of " + std::to_string(tries) + " tries"};
     }
     PauseUpTo(pause, options.stop);
