@@ -179,8 +179,9 @@ Service ParseService(Value json) {
   return WithIndexes(json, std::move(service));
 }
 
+// Connect.Native asks for no proxy: such a service is found like any other, and is refused when it wants certificates.
 void RefuseMesh(Value service) {
-  if (!service["Kind"].Text().empty() || service["Connect"]["Native"].Flag() || service["Connect"]["SidecarService"]) {
+  if (!service["Kind"].Text().empty() || service["Connect"]["SidecarService"]) {
     service.Fail("quorate has no service mesh: leave Kind and Connect out");
   }
 }
