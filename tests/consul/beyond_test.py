@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """What the port has and Consul has not, and what comparing with Consul cannot show."""
+import contextlib
 import subprocess
 import urllib.parse
 
-from api import encoded
+from api import Connection, encoded
 from servers import PATIENCE_SECONDS, cluster, datacenter, ours, run, same, wait_for
 
 
@@ -66,6 +67,35 @@ def large_transactions_and_pages():
             same(list(pages(f"{query}&limit={limit}")), [whole[at:at + limit] for at in range(0, len(whole), limit)])
 
 
+@ours
+def an_unchanged_report_is_logged_before_it_is_answered():
+    with datacenter() as servers, contextlib.ExitStack() as held:
+        member = servers.members[0]
+        etcd = held.enter_context(Connection(member.etcd))
+        clients = [held.enter_context(member.connect()) for _ in range(8)]
+
+        def logged():
+            return int(etcd.call("POST", "/v3/maintenance/status", {}).good["raftIndex"])
+
+        member.put("agent/check/register", {"Name": "pulse", "TTL": "1h", "Status": "passing"}).good
+        checks = member.get("health/state/any").good
+        for count in (1, 8, 8, 1):
+            before = logged()
+            sent = [client.send("PUT", "agent/check/pass/pulse") for client in clients[:count]]
+            same([client.receive().code for client in sent], count * [200])
+            assert logged() > before
+        same(member.get("health/state/any").good, checks)
+
+
+@ours
+def a_native_service_is_a_plain_one_and_proxies_are_refused():
+    with datacenter() as servers:
+        member = servers.members[0]
+        for mesh, code in (({"Kind": "connect-proxy"}, 400), ({"Connect": {"SidecarService": {}}}, 400), ({"Connect": {"Native": True}}, 200)):
+            same(member.put("agent/service/register", {"Name": "web", **mesh}).code, code)
+        same([len(member.get(f"catalog/{how}/web").good) for how in ("service", "connect")], [1, 0])
+
+
 def a_blocked_list_of_events_returns_with_the_next():
     with datacenter() as servers, servers.members[0].connect() as blocked:
         member = servers.members[0]
@@ -90,4 +120,5 @@ def near_sorts_by_coordinates():
 
 if __name__ == "__main__":
     run([a_guarded_key_wants_the_holders_token_by_every_door, a_put_tells_its_index_when_asked, large_transactions_and_pages,
+         an_unchanged_report_is_logged_before_it_is_answered, a_native_service_is_a_plain_one_and_proxies_are_refused,
          a_blocked_list_of_events_returns_with_the_next, near_sorts_by_coordinates])

@@ -116,9 +116,10 @@ Status Report(Call& call, const std::string& status, std::string output) {
     output = output.substr(0, most) + " ... (captured " + std::to_string(most) + " of " +
              std::to_string(output.size()) + " bytes)";
   }
-  if (status == check->status && output == check->output &&
-      (check->definition.ttl_ns == 0 || call.api.renewals().Add(*check)))
-    return call.Send(200);
+  if (status == check->status && output == check->output) {
+    if (check->definition.ttl_ns == 0) return call.Send(200);  // there is nothing to write
+    if (call.api.renewals().Add(*check, call.Later([](Call& same) { return same.Send(200); }))) return {};
+  }
   return call.Write(
       {Op(Verb::kReport, Check{.node = check->node, .id = check->id, .status = status, .output = std::move(output)})},
       Call::SayNothing);

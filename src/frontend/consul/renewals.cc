@@ -1,38 +1,44 @@
 #include "frontend/consul/renewals.h"
 
+#include <utility>
+
 #include "coord/consul/store.h"
+#include "frontend/consul/texts.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kGatherNs = 100'000'000;
+constexpr std::uint64_t kGatherNs = 8'000'000;
 constexpr std::uint64_t kMarginNs = 2 * kNsPerSecond;  // and an eighth of the TTL: cluster time is known late
-constexpr std::size_t kGatheredMax = 4'096;
+constexpr std::size_t kGatheredBytesMax = 512 << 10;
 
 }  // namespace
 
-bool Renewals::Add(const Check& check) {
+bool Renewals::Add(const Check& check, Done done) {
   const Timer* timer = group_.store().Find<Timer>(TimerOf(Timed::kCheck, KeyOf(check)));
   if (timer == nullptr || timer->due_ns < group_.feed.now_ns() + kMarginNs + check.definition.ttl_ns / 8 ||
-      waiting_.size() >= kGatheredMax)
+      bytes_ >= kGatheredBytesMax)
     return false;
-  waiting_.emplace(check.node, check.id);
-  SendSoon();
+  // With its status, so that it holds even if the check expires meanwhile.
+  reports_.push_back(
+      Op(Verb::kReport, Check{.node = check.node, .id = check.id, .status = check.status, .output = check.output}));
+  waiting_.push_back(std::move(done));
+  bytes_ += Pack(check).bytes.size();
+  if (!busy_) Send();
   return true;
 }
 
-void Renewals::SendSoon() {
-  if (!waiting_.empty() && !std::exchange(busy_, true)) group_.After(kGatherNs, [this] { Send(); });
-}
-
+// Gathering begins when two reports meet: a client that is alone never waits.
 void Renewals::Send() {
-  Operations renewals;
-  for (const auto& [node, id] : waiting_) renewals.push_back(Op(Verb::kRenew, Check{node, id}));
-  group_.Write(CommandOf(renewals), {}, 0, [this, sent = std::exchange(waiting_, {})](const Result<Outcome>& outcome) {
-    if (!outcome.ok()) waiting_.insert(sent.begin(), sent.end());
-    busy_ = false;
-    SendSoon();
-  });
+  busy_ = !waiting_.empty();
+  if (!busy_) return;
+  bytes_ = 0;
+  auto answer = [this, sent = std::exchange(waiting_, {})](const Result<Outcome>& outcome) {
+    group_.After(sent.size() + waiting_.size() > 1 ? kGatherNs : 0, [this] { Send(); });
+    const bool failed = outcome.ok() && !outcome->failures.empty();
+    for (const Done& done : sent) done(failed ? Error(outcome->failures[0].text) : outcome.status());
+  };
+  group_.Write(CommandOf(std::exchange(reports_, {})), {}, 0, std::move(answer));
 }
 
 }  // namespace quorate::frontend::consul

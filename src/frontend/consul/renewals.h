@@ -1,13 +1,12 @@
 // Renewals: reports of TTL checks that say what was said before. While a check's time is far from over, such a report
-// is answered at once and logged a moment later, with all others in one command.
+// may wait a few milliseconds, so that many share one command and one sync.
 //
-// Owned by Api. Thread rule: the group's executor thread. If this member dies in that moment the report is lost, as
-// with a Consul agent; the check then has the time of the report before. Sessions are never renewed this way.
+// Owned by Api. Thread rule: the group's executor thread. Nobody is answered before that command is committed.
 #pragma once
 
-#include <set>
-#include <string>
-#include <utility>
+#include <cstddef>
+#include <functional>
+#include <vector>
 
 #include "frontend/consul/group.h"
 
@@ -15,17 +14,20 @@ namespace quorate::frontend::consul {
 
 class Renewals {
  public:
+  using Done = std::function<void(const Status&)>;
+
   explicit Renewals(Group& group) : group_(group) {}
 
-  bool Add(const Check& check);  // false: it cannot wait
+  bool Add(const Check& check, Done done);  // false: it cannot wait, and `done` is not called
 
  private:
-  void SendSoon();
   void Send();
 
   Group& group_;
-  std::set<std::pair<std::string, std::string>> waiting_;  // node and id
-  bool busy_ = false;
+  Operations reports_;
+  std::vector<Done> waiting_;
+  std::size_t bytes_ = 0;  // of their checks, which the outcome holds whole
+  bool busy_ = false;      // Send will be called again
 };
 
 }  // namespace quorate::frontend::consul
