@@ -19,6 +19,36 @@ bool MovesOn(const Credential& shown) {
   return std::holds_alternative<ShownUser>(shown) || std::holds_alternative<ShownToken>(shown);
 }
 
+using ToldAnswer = std::function<void(Result<Answer>)>;
+
+void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, ToldAnswer done) {
+  backend.Propose(context, {{}, std::move(txn)}, [done = std::move(done)](Result<CommandOutcome> outcome) {
+    if (!outcome.ok()) return done(outcome.status());
+    if (!outcome->status.ok()) return done(outcome->status);
+    done(Answer{outcome->revision, std::get<TxnResponse>(std::move(outcome->body))});
+  });
+}
+
+// A range may be of any length: the log only finds a revision at which none of it is held.
+void ReadAtFreeRevision(Backend& backend, const std::weak_ptr<const bool>& alive, const RequestContext& context,
+                        const RangeQuery& query, const ToldAnswer& done) {
+  TxnRequest count;
+  count.success.emplace_back(RangeRequest{.key = query.range.key, .end = query.range.end, .count_only = true});
+  ReadInLog(backend, context, std::move(count), [=, &backend](const Result<Answer>& counted) {
+    if (!counted.ok()) return done(counted.status());
+    if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
+    RangeQuery pinned = query;
+    pinned.range.revision = counted->revision;
+    backend.Read(context, std::move(pinned), [=, &backend, at = counted->revision](Result<Answer> answer) {
+      if (!alive.expired() && !answer.ok() && answer.status().code() == StatusCode::kOutOfRange) {
+        return backend.Read(context, query, done);  // compacted meanwhile
+      }
+      if (answer.ok()) answer->revision = at;
+      done(std::move(answer));
+    });
+  });
+}
+
 }  // namespace
 
 // ---- who asks
@@ -101,9 +131,19 @@ void MachineBackend::ReadWhenFree(const RequestContext& context, Query&& query, 
   const std::vector<across::AttemptId> holders = machine().participant().ObstaclesOf(*who, query);
   if (holders.empty()) return ReadNow(*who, std::move(query), std::move(done));
   WaitFor(holders, context.deadline_ns, machine().participant().HeldBy(holders.back()),
-          [this, shown = context.who, query = std::move(query), done = std::move(done)](const Status& free) mutable {
+          [this, context, who = *who, query = std::move(query), done = std::move(done)](const Status& free) mutable {
             if (!free.ok()) return done(free);
-            ReadNow(shown, std::move(query), std::move(done));
+            // A later holder may be committed too, and another of the keys written after it. Waiting again could take
+            // for ever; a command gets its turn.
+            if (!machine().participant().ObstaclesOf(who, query).empty()) {
+              if (auto* asked = std::get_if<TxnQuery>(&query)) {
+                return ReadInLog(*this, context, std::move(asked->txn), std::move(done));
+              }
+              if (const auto* asked = std::get_if<RangeQuery>(&query); asked != nullptr && !asked->range.end.empty()) {
+                return ReadAtFreeRevision(*this, alive_, context, *asked, done);
+              }
+            }
+            ReadNow(context.who, std::move(query), std::move(done));
           });
 }
 

@@ -161,6 +161,21 @@ def clients_that_never_come_back_leave_nothing():
     bank.wait_until_nothing_is_held()
 
 
+def a_read_that_has_waited_sees_no_write_without_the_transaction_before_it():
+    bank = shared()
+    first = bank.hold(part("eu", put("order/a", 1)))
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        ranges = [{"request_range": below("order")}]
+        reads = [pool.submit(bank.ask, "kv/range", below("order"), space="eu"), pool.submit(bank.ask, "kv/txn", {"success": ranges}, space="eu"),
+                 pool.submit(bank.transact, part("eu", *ranges))]
+        assert bank.ask("dtx/decide", {"id": bank.hold(part("eu", put("order/b", 1)))})["outcome"] == "COMMIT"
+        bank.put("eu", "order/c", "1")
+        bank.ask("dtx/abort", {"id": first})
+        bank.ask("dtx/finish", {"id": first, "spaces": ["eu"]})
+        seen = [[b64(key) in json.dumps(read.result()) for key in ("order/b", "order/c")] for read in reads]
+    assert seen == [[True, True]] * 3, seen
+
+
 def guards_hold_for_transactions():
     bank = shared()
     bank.ask("locks/guard", {"name": "till", "prefix": b64("till/")}, space="us")
@@ -315,4 +330,4 @@ if __name__ == "__main__":
          plain_requests_wait_for_held_keys_and_are_told_for_whom, clients_that_never_come_back_leave_nothing, guards_hold_for_transactions,
          bad_requests_change_nothing, a_space_that_is_deleted_meanwhile_ends_what_it_has_begun, a_file_of_steps_takes_several_spaces,
          the_library_does_what_its_header_promises, each_space_has_its_own_users, a_signed_token_is_of_one_space_too,
-         a_certificate_is_of_the_space_that_it_names])
+         a_certificate_is_of_the_space_that_it_names, a_read_that_has_waited_sees_no_write_without_the_transaction_before_it])

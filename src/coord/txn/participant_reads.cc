@@ -96,7 +96,10 @@ Result<PartReply> Participant::Answer(const Identity& who, const PartQuery& quer
   RETURN_IF_ERROR(CheckPart(state_, *part));
   const bool hold = ComparesOfPartHold(state_, *part, reads);
   const Rehearsed first = hold ? Rehearse(state_, *part->request, true, reads) : Rehearsed();
-  return PartReply{Encode(VoteOf(hold, first, Rehearse(state_, *part->request, false, reads), keys.revision()))};
+  Vote vote = VoteOf(hold, first, Rehearse(state_, *part->request, false, reads), keys.revision());
+  // It can be counted on without a second look unless a holder, which may be committed, has come while it waited.
+  vote.standing.sealed = idle() || intents_.held().AtOddsWith(NeedsOf(state_, *part, {}, true)).empty();
+  return PartReply{Encode(vote)};
 }
 
 }  // namespace quorate::coord::across

@@ -129,8 +129,9 @@ void Order::Fail(const Status& why) {
     told = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
                                "quorate: what became of transaction " + id + " is not known yet: " + why.message());
   } else if (IsSilence(why)) {
+    // An earlier request with its id may have committed.
     told = coord::errors::Make(coord::Reason::kNoLeader, StatusCode::kUnavailable,
-                               "quorate: a space does not answer, and nothing was changed: " + why.message());
+                               "quorate: a space does not answer, and this try has changed nothing: " + why.message());
   }
   ++(in_doubt ? desk.counts.unknown : desk.counts.refused);
   desk.After(0, [to = std::exchange(done, nullptr), told] { to(told); });

@@ -109,7 +109,7 @@ void TryAlone(const OrderPtr& order) {
   order->terms.attempt = order->desk.NewAttempt();
   order->Prepare(0, order->terms, [order](const Result<Vote>& vote) {
     if (vote.ok()) return order->Answer({*vote});
-    order->in_doubt = order->in_doubt || coord::MayHaveHappened(vote.status());
+    order->in_doubt = order->in_doubt || (order->writes && coord::MayHaveHappened(vote.status()));
     if (order->terms.made_ms == 0 || !IsSilence(vote.status())) return order->Fail(vote.status());
     order->Retry(vote.status(), [order] { TryAlone(order); });
   });
@@ -130,11 +130,12 @@ void ReadRound(const std::shared_ptr<Reading>& reading);
 void AfterRound(const std::shared_ptr<Reading>& reading) {
   Order& order = *reading->order;
   if (!reading->why.ok()) return order.Retry(std::exchange(reading->why, {}), [reading] { ReadRound(reading); });
-  if (!reading->changed || order.shares.size() == 1 || QUORATE_BUG(across_reader_sees_half))
+  const bool alone = order.terms.way == Way::kAlone;
+  if (!reading->changed || (alone && reading->votes.front().standing.sealed) || QUORATE_BUG(across_reader_sees_half))
     return order.Answer(reading->votes);
   if (++reading->overtaken < kOvertakenReadsMax) return ReadRound(reading);
   order.terms.patient = true;
-  Try(reading->order);
+  alone ? TryAlone(reading->order) : Try(reading->order);
 }
 
 void ReadRound(const std::shared_ptr<Reading>& reading) {
