@@ -34,6 +34,7 @@ namespace quorate::cli {
 namespace {
 
 constexpr double kMebibyte = 1024.0 * 1024.0;
+constexpr double kPinningSeconds = 60;
 constexpr std::size_t kReadBytes = 1 << 20;
 
 struct SaveArguments {
@@ -88,22 +89,25 @@ int SaveAllTo(const std::string& path, client::EtcdClient& client, const SaveArg
   return kExitGood;
 }
 
-int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
-  if (arguments.all_spaces) return SaveAllTo(path, client, arguments);
+// None, and nothing is saved: this is a schedule, whose warnings nobody reads, and the cluster has other spaces.
+std::optional<int> SaveOneTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
   IncomingFile file(path);
   const Status opened = file.Open();
   if (!opened.ok()) return FailToRun("snapshot save", opened.message());
   Progress progress;
   replica::SnapshotReader saved;  // checks it on the way
   std::vector<std::string> others;
+  const auto too_little = [&] { return !others.empty() && !arguments.plan.folder.empty(); };
   Status status = client.Snapshot([&](const etcdserverpb::SnapshotResponse& piece) {
     if (Interrupted() != 0) return Status(StatusCode::kCancelled, "interrupted");
     RETURN_IF_ERROR(saved.Add(piece.blob()));
     NoteSpaces(saved.TakeRows(), &others);
+    if (too_little()) return Status(StatusCode::kCancelled, "there are other spaces");
     const Status added = file.Add(piece.blob());
     if (added.ok() && arguments.plan.folder.empty()) progress.Show(saved.offset(), piece.remaining_bytes());
     return added;
   });
+  if (too_little()) return std::nullopt;
   if (status.ok()) status = saved.Finish();
   if (status.ok()) status = file.Keep();
   if (!status.ok()) return Fail("snapshot save", status);
@@ -125,6 +129,17 @@ int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArgume
                 hash.c_str());
   }
   return kExitGood;
+}
+
+int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
+  if (arguments.all_spaces) return SaveAllTo(path, client, arguments);
+  if (const std::optional<int> exit = SaveOneTo(path, client, arguments)) return *exit;
+  ConnectionArguments patient = arguments.connection;
+  patient.timeout_seconds = std::max(patient.timeout_seconds, kPinningSeconds);
+  const Result<client::ClientOptions> options = OptionsOf(patient);
+  if (!options.ok()) return FailToRun("snapshot save", options.status().message());
+  client::EtcdClient same_member({client.current()}, *options);
+  return SaveAllTo(path, same_member, arguments);
 }
 
 // From a member that has all that was acknowledged: the stale state of one that is cut off would push good backups out.
@@ -318,12 +333,11 @@ void AddSnapshot(CLI::App& app, Action* action) {
   save->footer(
       "The state is that of the first endpoint that answers, as it has it then; writes go on. The file is checked as "
       "it\n"
-      "arrives. With --to, only a member that is with the majority is asked.\n"
+      "arrives. With --to, only a member that is with the majority is asked, and all spaces are saved.\n"
       "Examples:\n"
       "  quorate snapshot save --to /var/backups/quorate --every 1h --keep 24\n"
       "  quorate snapshot save backup.snap --endpoints 10.0.0.1:2379,10.0.0.2:2379");
   save->callback([save, saving, action] {
-    constexpr double kPinningSeconds = 60;
     if (saving->all_spaces && save->count("--timeout") == 0) saving->connection.timeout_seconds = kPinningSeconds;
     *action = [saving] { return Save(*saving); };
   });

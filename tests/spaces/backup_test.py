@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import threading
+import urllib.request
 
 from fleet import PATIENCE_SECONDS, QUORATE, CommandFailed, Fleet, b64, free_ports, run, wait_for
 
@@ -213,6 +214,23 @@ def what_is_damaged_unfinished_or_not_allowed_makes_no_space():
             fleet.quorate(*words, "--user", "root:r")
 
 
+def a_schedule_saves_all_spaces_and_nothing_less_counts_as_a_backup():
+    with Fleet(1) as fleet:
+        def counted():
+            with urllib.request.urlopen(f"http://{fleet.members[0].admin}/vitals", timeout=PATIENCE_SECONDS) as page:
+                return json.load(page)[0].get("backup_ms")
+        fleet.create("a")
+        fleet.put("a", "k", "v")
+        fleet.quorate("snapshot", "save", fleet.directory / "default.snap")
+        fleet.quorate("space", "save", "a", fleet.directory / "a.snap")
+        assert not counted()
+        folder = fleet.directory / "backups"
+        fleet.quorate("snapshot", "save", "--to", folder)
+        assert json.loads(offline("snapshot", "verify", folder, "--json").stdout)["keys"] == 1
+        wait_for("the backup to count", counted)
+
+
 if __name__ == "__main__":
     run([one_space_is_restored_beside_itself_in_its_place_and_after_its_deletion, all_are_saved_at_one_time_with_transactions_whole,
-         an_etcd_and_a_zookeeper_become_spaces, what_is_damaged_unfinished_or_not_allowed_makes_no_space])
+         an_etcd_and_a_zookeeper_become_spaces, what_is_damaged_unfinished_or_not_allowed_makes_no_space,
+         a_schedule_saves_all_spaces_and_nothing_less_counts_as_a_backup])

@@ -17,8 +17,9 @@ namespace quorate::server {
 
 class MeteredBackend final : public coord::Backend {
  public:
-  MeteredBackend(coord::Backend& backend, const env::Clock& clock, Meter& meter)
-      : backend_(backend), clock_(clock), meter_(meter) {}
+  // `is_all`: whether the cluster has no other space, without which a snapshot is no backup of it.
+  MeteredBackend(coord::Backend& backend, const env::Clock& clock, Meter& meter, std::function<bool()> is_all)
+      : backend_(backend), clock_(clock), meter_(meter), is_all_(std::move(is_all)) {}
 
   void Propose(const coord::RequestContext& context, coord::Command command,
                std::function<void(Result<coord::CommandOutcome>)> done) override {
@@ -60,7 +61,7 @@ class MeteredBackend final : public coord::Backend {
   }
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
     Result<std::unique_ptr<coord::SnapshotDownload>> download = backend_.OpenSnapshot(format);
-    if (download.ok()) *download = std::make_unique<Download>(std::move(*download), *this);
+    if (download.ok() && is_all_()) *download = std::make_unique<Download>(std::move(*download), *this);
     return download;
   }
 
@@ -86,6 +87,7 @@ class MeteredBackend final : public coord::Backend {
   coord::Backend& backend_;
   const env::Clock& clock_;
   Meter& meter_;
+  const std::function<bool()> is_all_;
 };
 
 }  // namespace quorate::server

@@ -120,7 +120,8 @@ void Serving::OpenFronts() {
   frontend_options.auth.jwt = std::move(jwt_keys_);
   across_.emplace(member_->spaces.fleet(), member_->spaces.backends(), member_->spaces.transactions(),
                   frontend_options);
-  metered_.emplace(member_->host.backend(), clock_, meter_);
+  metered_.emplace(member_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
+  member_->spaces.backups().OnAllSaved([this] { meter_.Saved(clock_.WallNs()); });
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
   entrances_ = spaces::Entrances::Make(
       {config_, member_->spaces.fleet(), member_->spaces.backends(), reactor_, *etcd_, client_tls_});

@@ -14,6 +14,7 @@ namespace quorate::server::spaces {
 namespace {
 
 constexpr std::uint64_t kGateMs = 20'000;
+constexpr std::uint64_t kPinOfOne = 1, kPinOfAll = 2;  // the lowest two bits of a pin
 constexpr std::uint64_t kKeepEveryNs = 5'000'000'000;
 
 Status MalformedCall() {
@@ -56,6 +57,7 @@ class FleetBackups final : public Backups {
   }
 
   void KeepLast(fleet::Copy& copy, fleet::Done done) override { deleted_.Keep(copy, std::move(done)); }
+  void OnAllSaved(std::function<void()> tell) override { all_saved_ = std::move(tell); }
   void Tick() override {
     relay_.Tick();
     pins_.Tick();
@@ -97,7 +99,7 @@ class FleetBackups final : public Backups {
 
   Result<v1::BackupParts> Choose(const v1::PinRequest& request, const fleet::Reports& reports) const {
     const fleet::Nodes nodes = fleet_.keeper().nodes();
-    const std::uint64_t pin = site_.random.Next() | 1;
+    const std::uint64_t pin = (site_.random.Next() << 2) | (request.name().empty() ? kPinOfAll : kPinOfOne);
     v1::BackupParts parts;
     const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
       v1::BackupPart& part = *parts.add_parts();
@@ -181,7 +183,13 @@ class FleetBackups final : public Backups {
   void Read(const v1::ReadPartRequest& request, const Answer& answer) {
     const v1::BackupPart& part = request.part();
     if (part.pin() != 0 && kept_ns_.emplace(part.pin(), site_.now_ns()).second) TellAll(Word::kKeep, part);
-    relay_.Ask(ReplicaId(part.node_id()), Word::kRead, request.SerializeAsString(), answer);
+    const bool last_of_all = (part.pin() & kPinOfAll) != 0 && part.parts_behind() == 0;
+    const auto pass_on = [this, last_of_all, answer](Result<std::string> read) {
+      v1::PartPiece piece;
+      if (last_of_all && read.ok() && piece.ParseFromString(*read) && piece.last()) all_saved_();
+      answer(std::move(read));
+    };
+    relay_.Ask(ReplicaId(part.node_id()), Word::kRead, request.SerializeAsString(), pass_on);
   }
 
   void Deleted(const v1::DeletedRequest&, const Answer& answer) {
@@ -250,6 +258,7 @@ class FleetBackups final : public Backups {
   fleet::Site& site_;
   const Service& spaces_;
   fleet::Transactions& transactions_;
+  std::function<void()> all_saved_ = [] {};
   Pins pins_{fleet_};
   DeletedSpaces deleted_{fleet_};
   fleet::Nursery nursery_{fleet_};

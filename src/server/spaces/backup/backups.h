@@ -3,6 +3,7 @@
 // Owned by FleetNode. Thread rule: the home thread. It is destroyed before all that it was given.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "fleet/fleet.h"
@@ -18,6 +19,7 @@ class Backups {
 
   virtual void KeepLast(fleet::Copy& copy, fleet::Done done) = 0;  // FleetOptions::keep_last
   virtual void Tick() = 0;                                         // with the fleet's
+  virtual void OnAllSaved(std::function<void()> tell) = 0;         // a client has read such a file to its end
 };
 
 }  // namespace quorate::server::spaces
