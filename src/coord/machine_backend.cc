@@ -21,6 +21,14 @@ bool MovesOn(const Credential& shown) {
 
 using ToldAnswer = std::function<void(Result<Answer>)>;
 
+bool IsLinearizableReadOfSeveral(const Query& query) {
+  if (const auto* asked = std::get_if<RangeQuery>(&query)) {
+    return !asked->range.end.empty() && !asked->serializable && asked->range.revision <= 0;
+  }
+  const auto* asked = std::get_if<TxnQuery>(&query);
+  return asked != nullptr && !asked->serializable;
+}
+
 void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, ToldAnswer done) {
   backend.Propose(context, {{}, std::move(txn)}, [done = std::move(done)](Result<CommandOutcome> outcome) {
     if (!outcome.ok()) return done(outcome.status());
@@ -121,6 +129,19 @@ void MachineBackend::Read(const RequestContext& context, Query query, std::funct
   if (const auto* call = std::get_if<NodeCall>(&query); call != nullptr && calls_.contains(call->method)) {
     return calls_.at(call->method)(context, call->request, AtRevision<std::string>(std::move(done)));
   }
+  if (IsLinearizableReadOfSeveral(query)) {
+    // It may wait, for holders or for the disk. A holder that has come meanwhile may be committed, and another of the
+    // keys written after it. Waiting again could take for ever; a command gets its turn.
+    done = [this, context, query, began = machine().applied(), done = std::move(done),
+            alive = std::weak_ptr<const bool>(alive_)](Result<Answer> answer) mutable {
+      const bool overtaken = answer.ok() && !alive.expired() && machine().applied() != began &&
+                             !machine().participant().ObstaclesOf(ServerIdentity(), query).empty();
+      if (!overtaken) return done(std::move(answer));
+      if (auto* txn = std::get_if<TxnQuery>(&query))
+        return ReadInLog(*this, context, std::move(txn->txn), std::move(done));
+      ReadAtFreeRevision(*this, alive, context, std::get<RangeQuery>(query), done);
+    };
+  }
   if (!machine().participant().idle()) return ReadWhenFree(context, std::move(query), std::move(done));
   ReadNow(context.who, std::move(query), std::move(done));
 }
@@ -131,19 +152,8 @@ void MachineBackend::ReadWhenFree(const RequestContext& context, Query&& query, 
   const std::vector<across::AttemptId> holders = machine().participant().ObstaclesOf(*who, query);
   if (holders.empty()) return ReadNow(*who, std::move(query), std::move(done));
   WaitFor(holders, context.deadline_ns, machine().participant().HeldBy(holders.back()),
-          [this, context, who = *who, query = std::move(query), done = std::move(done)](const Status& free) mutable {
-            if (!free.ok()) return done(free);
-            // A later holder may be committed too, and another of the keys written after it. Waiting again could take
-            // for ever; a command gets its turn.
-            if (!machine().participant().ObstaclesOf(who, query).empty()) {
-              if (auto* asked = std::get_if<TxnQuery>(&query)) {
-                return ReadInLog(*this, context, std::move(asked->txn), std::move(done));
-              }
-              if (const auto* asked = std::get_if<RangeQuery>(&query); asked != nullptr && !asked->range.end.empty()) {
-                return ReadAtFreeRevision(*this, alive_, context, *asked, done);
-              }
-            }
-            ReadNow(context.who, std::move(query), std::move(done));
+          [this, context, query = std::move(query), done = std::move(done)](const Status& free) mutable {
+            free.ok() ? ReadNow(context.who, std::move(query), std::move(done)) : done(free);
           });
 }
 

@@ -48,6 +48,18 @@ const std::string* LockChangedBy(const State& state, const CommandBody& body) {
   return holder != nullptr && holder->mode == LockMode::kExclusive ? nullptr : &acquire->lock;
 }
 
+// A session that was opened for a ticket ends with it, and so do its keys.
+Holds NeedsOfLock(const State& state, const std::string& name) {
+  Holds all{{Hold::Of::kLock, true, name}};
+  const Locks::Lock* lock = state.locks.FindLock(name);
+  if (lock == nullptr) return all;
+  for (const TicketId id : lock->holders) {
+    const Ticket& holder = state.locks.ticket(id);
+    if (holder.own_session) std::ranges::move(NeedsOfEnding(state, holder.session), std::back_inserter(all));
+  }
+  return all;
+}
+
 }  // namespace
 
 Holds NeedsOf(const State& state, const CommandBody& plain) {
@@ -59,7 +71,7 @@ Holds NeedsOf(const State& state, const CommandBody& plain) {
   if (const auto* guard = std::get_if<AddGuard>(&plain)) {
     return {{Hold::Of::kKeys, false, guard->prefix, PrefixEnd(guard->prefix)}};
   }
-  if (const std::string* lock = LockChangedBy(state, plain)) return {{Hold::Of::kLock, true, *lock}};
+  if (const std::string* lock = LockChangedBy(state, plain)) return NeedsOfLock(state, *lock);
   Needs needs{state};
   if (const auto* put = std::get_if<PutRequest>(&plain)) needs.Add(*put);
   if (const auto* erase = std::get_if<DeleteRangeRequest>(&plain)) needs.Add(*erase);
