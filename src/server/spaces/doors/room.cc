@@ -49,8 +49,8 @@ class Room::Visit final : public net::CallHandler {
   void OnMessage(std::string_view message) override {
     if (inner_ != nullptr) return inner_->OnMessage(message);
     if (held_ == nullptr) return;
-    room_->held_bytes_ += sizeof(std::string) + message.size();
-    if (room_->held_bytes_ > kHeldBytesMax) return End(coord::errors::TooManyRequests());
+    if (held_bytes > kHeldBytesMax) return End(coord::errors::TooManyRequests());
+    held_bytes += sizeof(std::string) + message.size();
     held_->messages.emplace_back(message);
   }
   void OnHalfClose() override {
@@ -65,12 +65,16 @@ class Room::Visit final : public net::CallHandler {
   }
 
  private:
-  static constexpr std::size_t kHeldBytesMax = 64 << 20;  // of a room
+  static constexpr std::size_t kHeldBytesMax = 64 << 20;
+  static inline thread_local std::size_t held_bytes = 0;  // by all rooms of a reactor: anybody can name more
 
   struct Held {
     std::string path;
     std::vector<std::string> messages = {};
     bool half_closed = false;
+    ~Held() {
+      for (const std::string& message : messages) held_bytes -= sizeof(std::string) + message.size();
+    }
   };
 
   Room* room_;

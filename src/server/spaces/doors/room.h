@@ -45,8 +45,7 @@ class Room {
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::vector<Visit*> visits_;
   std::vector<Page> waiting_pages_;
-  std::size_t pages_ = 0;       // that the frontend has yet to answer
-  std::size_t held_bytes_ = 0;  // that calls have said before it was furnished
+  std::size_t pages_ = 0;  // that the frontend has yet to answer
   int age_ = 0;
 };
 
