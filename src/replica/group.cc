@@ -21,6 +21,7 @@ namespace quorate::replica {
 namespace {
 
 constexpr std::uint64_t kTicksBetweenSweeps = 10;  // deadlines are seconds; looking every 100 ms is close enough
+constexpr std::uint64_t kTicksAtOnceMax = 5;
 // Heartbeats, votes and acknowledgements are smaller, appends that carry anything are larger.
 constexpr std::size_t kSmallMessageBytes = 256;
 
@@ -230,6 +231,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   struct Clockwork {
     std::uint64_t ticks = 0;
     env::TimerId timer = 0;
+    LogIndex decided;  // at the last tick
   };
 
   void OnMessage(ReplicaId peer, LinkId link, CoreMessage message) {
@@ -570,11 +572,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     return deadline_ns == 0 || deadline_ns > latest ? latest : deadline_ns;
   }
   // Groups that sleep are many. They tick at the same moments, which is one wake-up and one write to each peer for all.
-  void ScheduleTick() {
+  void ScheduleTick(std::uint64_t ticks = 1) {
+    const std::uint64_t every = ticks * options_.tick_ns;
     const std::uint64_t into = options_.sleep_after_ticks == 0 ? 0 : env_.clock.MonotonicNs() % options_.tick_ns;
-    const std::uint64_t left = options_.tick_ns - into;
-    clockwork_.timer =
-        env_.executor.After(4 * left < options_.tick_ns ? left + options_.tick_ns : left, [this] { OnTick(); });
+    const std::uint64_t early = 4 * into > 3 * options_.tick_ns ? options_.tick_ns : 0;
+    clockwork_.timer = env_.executor.After(every + early - into, [this, ticks] { OnTicks(ticks); });
   }
 
   const consensus::Leadership& leadership() const override { return leadership_; }
@@ -593,13 +595,21 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     ScheduleTick();
     if (options_.on_wake) options_.on_wake();
   }
-  void OnTick() {
-    if (++clockwork_.ticks % kTicksBetweenSweeps == 0) Sweep(env_.clock.MonotonicNs());
+  void OnTicks(std::uint64_t ticks) {
+    for (; ticks > 0; --ticks) {
+      if (++clockwork_.ticks % kTicksBetweenSweeps == 0) Sweep(env_.clock.MonotonicNs());
+      driver_.Step(consensus::Tick{});
+      sleep_.OnTick();
+    }
     dispatch_.refused = false;
-    driver_.Step(consensus::Tick{});
-    sleep_.OnTick();
-    ScheduleTick();
+    // One of many that is getting on needs no exact time, as long as a few ticks at once cannot end a follower's
+    // patience.
+    const bool gets_on = std::exchange(clockwork_.decided, driver_.decided()) != driver_.decided();
+    const std::uint64_t few =
+        std::min({kTicksAtOnceMax, options_.core.heartbeat_ticks, options_.core.election_ticks / 6});
+    ScheduleTick(gets_on && options_.sleep_after_ticks != 0 ? std::max<std::uint64_t>(few, 1) : 1);
   }
+
   void Sweep(std::uint64_t now) {
     proposals_.Expire(now);
     dispatch_.forwarded.Expire(now, options_.request_timeout_ns);
