@@ -186,10 +186,9 @@ std::string RenderMetrics(const MetricsSources& sources) {
   AddReactors(sources.reactors.threads(), &exposition);
   AddProcess(&exposition);
   sources.recovery.AddMetrics(&exposition);
-  sources.across.AddMetrics(&exposition);
   if (sources.vitals) AddVitalsMetrics(sources.vitals(), &exposition);
   AddEtcdMetrics(sources, &exposition);
-  return exposition.Take() + (sources.zookeeper ? sources.zookeeper() : "");
+  return exposition.Take() + (sources.others ? sources.others() : "");
 }
 
 }  // namespace quorate::server

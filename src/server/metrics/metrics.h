@@ -18,7 +18,6 @@
 #include "server/health/vitals.h"
 #include "server/metrics/peer_times.h"
 #include "server/reactors/reactors.h"
-#include "server/spaces/across_service.h"
 #include "wal/log.h"
 
 namespace quorate::server {
@@ -35,10 +34,9 @@ struct MetricsSources {
   const PeerTimes& peer_times;
   const frontend::etcd::EtcdFrontend& frontend;
   RecoveryReport& recovery;
-  const spaces::AcrossService& across;
   const Reactors& reactors;
   std::function<health::Vitals()> vitals = nullptr;
-  std::function<std::string()> zookeeper = nullptr;  // the text of that port
+  std::function<std::string()> others = nullptr;  // the text of the other ports, and of transactions
 };
 
 std::string RenderMetrics(const MetricsSources& sources);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "server/config/secrets.h"
+#include "server/metrics/exposition.h"
 #include "server/process/cores.h"
 
 namespace quorate::server {
@@ -197,11 +198,12 @@ MetricsSources Serving::Sources() {
           peer_times_,
           *frontend_,
           *recovery_,
-          *across_,
           *reactors_,
           [this] { return pulse_->Own(); },
           [this] {
-            return (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
+            Exposition across;
+            across_->AddMetrics(&across);
+            return across.Take() + (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
                    entrances_->Metrics();
           }};
 }
