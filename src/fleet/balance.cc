@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 namespace quorate::fleet {
 namespace {
@@ -89,13 +90,22 @@ void SpreadLeaders(std::vector<Weighed>& all, const Nodes& nodes, std::vector<Pl
   Burdens burdens;
   for (const Weighed& one : all) burdens[coord::SeatOf(one.leader)] += one.as_leader;
   std::ranges::stable_sort(all, std::greater(), &Weighed::as_leader);
-  for (const Weighed& one : all) {
-    const NodeFacts* from = FindNode(nodes, one.leader);
-    if (from == nullptr) continue;
-    const NodeFacts* to = Shift(one.as_leader, one.leader, nodes, burdens, [&](const NodeFacts& node) {
-      return node.heard && !node.draining && coord::CopyOn(node.id, one.space.wanted);
-    });
-    if (to != nullptr) moves->push_back({one.space.group, from->id, to->id, true});
+  std::map<GroupId, PlannedMove> planned;
+  for (bool moved = true; std::exchange(moved, false);) {  // one that has moved makes room for those before it
+    for (Weighed& one : all) {
+      const NodeFacts* from = FindNode(nodes, one.leader);
+      if (from == nullptr) continue;
+      const NodeFacts* to = Shift(one.as_leader, one.leader, nodes, burdens, [&](const NodeFacts& node) {
+        return node.heard && !node.draining && coord::CopyOn(node.id, one.space.wanted);
+      });
+      if (to == nullptr) continue;
+      moved = true;
+      one.leader = coord::CopyOn(to->id, one.space.wanted);
+      planned.try_emplace(one.space.group, PlannedMove{one.space.group, from->id, {}, true}).first->second.to = to->id;
+    }
+  }
+  for (const auto& [group, move] : planned) {
+    if (move.from != move.to) moves->push_back(move);
   }
 }
 
