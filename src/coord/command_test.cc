@@ -66,14 +66,11 @@ TxnRequest FullTxn() {
   return txn;
 }
 
-TEST(CommandBytes, OfSpacesNeverChange) {
-  const auto ends = [](CommandBody body, std::string_view with) {
-    return EncodeCommand({{}, std::move(body)}).ends_with(with);
-  };
-  EXPECT_TRUE(ends(PutSpace{"r"}, "\x3c\1r"));
-  EXPECT_TRUE(ends(EraseSpace{GroupId(2), 3}, "\x3d\2\3"));
-  EXPECT_TRUE(ends(PutPolicy{"r"}, "\x3e\1r"));
-  EXPECT_TRUE(ends(FollowFleet{"r"}, "\x3f\1r"));
+std::vector<std::pair<CommandBody, std::string>> GoldenSpaceBodies() {
+  return {{PutSpace{"r"}, "3c0172"},
+          {EraseSpace{GroupId(2), 3}, "3d0203"},
+          {PutPolicy{"r"}, "3e0172"},
+          {FollowFleet{"r"}, "3f0172"}};
 }
 
 std::vector<std::pair<CommandBody, std::string>> GoldenTransactionBodies() {
@@ -152,6 +149,7 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   EXPECT_EQ(encode(EndDeadlock{{3, 4}}), plain + "2f020304");
   for (const auto& [body, hex] : GoldenTransactionBodies()) EXPECT_EQ(encode(body), plain + hex);
   for (const auto& [body, hex] : GoldenZnodeBodies()) EXPECT_EQ(encode(body), plain + hex);
+  for (const auto& [body, hex] : GoldenSpaceBodies()) EXPECT_EQ(encode(body), plain + hex);
   EXPECT_EQ(encode(FullTxn()),
             plain +
                 "03"  // transaction

@@ -13,10 +13,15 @@ Bytes Encode(const coord::Command& command) {
   return Bytes(coord::EncodeCommand(command));
 }
 
+std::string Plain(coord::CommandBody body) {
+  if (auto* part = std::get_if<coord::PreparePart>(&body)) part->request = std::make_shared<const coord::TxnRequest>();
+  return coord::EncodeCommand({{}, std::move(body)});
+}
+
 // One of each kind, with all members as they are by default.
 template <std::size_t... kKinds>
 void AddPlain(std::index_sequence<kKinds...>, std::vector<std::string>* seeds) {
-  (seeds->push_back(coord::EncodeCommand({{}, coord::CommandBody(std::in_place_index<kKinds>)})), ...);
+  (seeds->push_back(Plain(coord::CommandBody(std::in_place_index<kKinds>))), ...);
 }
 
 }  // namespace

@@ -126,7 +126,8 @@ TEST_F(AuthMatrixTest, WithAWrongTokenNothingIsAnswered) {
                                    std::string("abcdefghijklmnop.-1"), std::string(10'000, '.')}) {
     for (const std::string& path : EtcdFrontend::Methods()) {
       const std::string said = Said(path, token);
-      if (RuleOf(path) == Rule::kAnyone) {
+      if (RuleOf(path) == Rule::kAnyone &&
+          path != "/quorate.v1.Transactions/Run") {  // needs no token, but no wrong one
         EXPECT_TRUE(NeedsNobody(said)) << path << said;
       } else {
         EXPECT_EQ(said, kBadToken) << path << " with " << token;
