@@ -109,7 +109,18 @@ bool Tenants::Settle() {
   if (!calm) return false;
   watching_ = false;
   for (const auto& [group, tenant] : tenants_) tenant->EndWatch(cluster_.monitor().spaces().all().at(group).listed);
-  return SleepersElect() && Await("sleep", kFleetHealsWithinNs, at_rest);
+  return SleepersElect() && Await("sleep", kFleetHealsWithinNs, at_rest) && ShrinkSleepers() &&
+         Await("sleep", kFleetHealsWithinNs, at_rest);
+}
+
+// No client wakes them for it.
+bool Tenants::ShrinkSleepers() {
+  const auto shrink = [](coord::Space& row) {
+    row.copies = std::min(row.copies, 2U);
+    return Status();
+  };
+  if (Member* leader = cluster_.leader()) leader->spaces().fleet().admin().Update("s1", shrink, [](const Status&) {});
+  return cluster_.RunUntil(cluster_.scheduler().now() + 2 * kSecond);
 }
 
 bool Tenants::AllServe() {

@@ -34,6 +34,7 @@ class Tenants {
   bool AllServe();
   void AskUntilGood(GroupId group, ReplicaId member, OperationKind kind);
   bool SleepersElect();
+  bool ShrinkSleepers();
   void CheckNothingIsLeft();
   std::string DescribeCopies(const Watched& space) const;
 
