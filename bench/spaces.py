@@ -143,7 +143,8 @@ def footprint(clusters: list[Any], spaces: list[tuple[Any, str]]) -> tuple[float
     for cluster in clusters:
         cluster.start(0)
     with concurrent.futures.ThreadPoolExecutor(len(spaces)) as pool:
-        list(pool.map(lambda one: call(one[0].clients[0], "kv/range", {"key": PUT["key"]}, one[1]), spaces))
+        for read in [pool.submit(call, cluster.clients[0], "kv/range", {"key": PUT["key"]}, space) for cluster, space in spaces]:
+            read.result()
     return memory, disk, time.monotonic() - began
 
 

@@ -165,7 +165,7 @@ Status Recovery::Replay(const SegmentContent& segment, std::uint32_t offset, con
                                             ", which this build does not know: start it with the newer build"};
   }
   const Bytes body = Bytes::Copy(record.body);  // one copy for all entries of the record, so no segment stays in memory
-  const Status undecodable = DamageAt(segment.path, offset, "a record with a good checksum does not decode");
+  Status undecodable = DamageAt(segment.path, offset, "a record with a good checksum does not decode");
   switch (static_cast<RecordType>(record.type)) {
     case RecordType::kBatch: {
       std::optional<Batch> batch = DecodeBatch(body);

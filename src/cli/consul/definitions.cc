@@ -69,7 +69,7 @@ Status ReadDefinitionsFile(const std::string& file, std::vector<Defined>* all) {
     if (kind == "service" || kind == "check") {
       RETURN_IF_ERROR(AddDefinitions(file, *text, document.TextOf(nodes[at + 1]), kind, all));
     } else {
-      LogWarn(Printable(file + ": \"" + key + "\" is passed over: only services and checks are read"));
+      LogWarn(Printable((file + ": \"").append(key).append("\" is passed over: only services and checks are read")));
     }
   }
   return Status::Ok();

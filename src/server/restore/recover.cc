@@ -165,7 +165,7 @@ class Remains {
   Status AddSpaces(OldState* old, RecoverReport* report) {
     for (const auto& [group, row] : machine().spaces().all()) {
       if (row.phase != coord::Space::Phase::kServing) continue;
-      const Status found = Space(group).status();
+      Status found = Space(group).status();
       if (!found.ok() && found.code() != StatusCode::kDataLoss) return found;
       (found.ok() ? report->spaces : report->spaces_left_out).push_back(row.name);
       if (found.ok()) old->spaces.push_back({row, [this, id = group] { return Space(id); }});
@@ -266,7 +266,7 @@ Result<OldSpace> SpaceInDirectory(const std::string& directory, const std::strin
   RETURN_IF_ERROR(remains.Gather(&unused).status());
   const coord::Space* row = remains.machine().spaces().Named(name);
   if (row == nullptr) return Status::NotFound(directory + " knows no space " + name);
-  const Result<OldState> state = remains.Space(row->group);
+  Result<OldState> state = remains.Space(row->group);
   if (state.status().code() == StatusCode::kDataLoss)
     return Status::NotFound(directory + " has no whole copy of space " + name);
   return OldSpace{*row, [state] { return state; }};
