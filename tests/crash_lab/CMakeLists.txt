@@ -4,7 +4,7 @@ quorate_units(crash_lab_units "${crash_lab_sources}" units ${CMAKE_CURRENT_SOURC
 add_executable(crash_lab ${crash_lab_units})
 target_link_libraries(crash_lab PRIVATE quorate_options quorate_server quorate_client)
 target_include_directories(crash_lab PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-quorate_protocol_command(crash_lab zab $<TARGET_FILE:crash_lab>)
+quorate_protocol_command(crash_lab raft $<TARGET_FILE:crash_lab>)
 add_test(NAME crash_lab.lying COMMAND crash_lab --lying yes --seed 3)
 set_tests_properties(crash_lab.lying PROPERTIES ENVIRONMENT QUORATE_LAB_KILLS=60)
 set_tests_properties(crash_lab.lying PROPERTIES LABELS process TIMEOUT 3600)
