@@ -238,7 +238,7 @@ bool Node::MayQuiesce() const {
     return false;
   }
   if (const auto* follower = std::get_if<Follower>(&role_)) {
-    return follower->leader && follower->verified == last && forwarded_.empty();
+    return follower->leader && forwarded_.empty();
   }
   const auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr || leader->transfer || leader->reads.waiting() || leader->reads.confirming()) return false;
