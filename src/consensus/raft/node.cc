@@ -86,7 +86,7 @@ Node::Node(const Options& options, HardState hard, Configurations configurations
   writes_.HardStateChanged();
   log_.Trim(delivery_.applied, LogCacheBytes(options_, members()));
   ResetElectionTimer();
-  before_ = {hard_, delivery_, log_.last(), false};
+  before_ = {hard_.term, hard_.vote, hard_.commit, delivery_, log_.last(), false};
 }
 
 const Traits& Node::traits() const {
@@ -94,7 +94,7 @@ const Traits& Node::traits() const {
 }
 
 void Node::Step(Event event) {
-  before_ = {hard_, delivery_, log_.last(), std::holds_alternative<Leader>(role_)};
+  before_ = {hard_.term, hard_.vote, hard_.commit, delivery_, log_.last(), std::holds_alternative<Leader>(role_)};
   std::visit([this](auto& one) { On(std::move(one)); }, event);
   if (auto* leader = std::get_if<Leader>(&role_); leader != nullptr && leader->removed) LeaveOffice(*leader);
 }

@@ -101,7 +101,9 @@ class Node final : public Core {
     std::optional<Membership> membership;
   };
   struct Watermarks {  // the state before the latest event, for the invariants that compare
-    HardState hard;
+    Term term;
+    ReplicaId vote;
+    LogIndex commit;
     Delivery delivery;
     LogIndex last;
     bool led = false;

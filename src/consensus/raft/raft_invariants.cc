@@ -63,20 +63,20 @@ void Node::CheckLeader(const Leader& leader) const {
 }
 
 void Node::CheckChange() const {
-  const HardState& old = before_.hard;
   const bool leads = std::holds_alternative<Leader>(role_);
   // 1
-  CHECK(hard_.term >= old.term);
-  CHECK(hard_.commit >= old.commit);
-  CHECK(hard_.term > old.term || !old.vote || hard_.vote == old.vote) << "a second vote in term " << hard_.term.value;
+  CHECK(hard_.term >= before_.term);
+  CHECK(hard_.commit >= before_.commit);
+  CHECK(hard_.term > before_.term || !before_.vote || hard_.vote == before_.vote)
+      << "a second vote in term " << hard_.term.value;
   CHECK(delivery_.emitted >= before_.delivery.emitted && delivery_.applied >= before_.delivery.applied);
-  if (hard_.term != old.term) return;
+  if (hard_.term != before_.term) return;
   // 3 and 4
   CHECK(!before_.led || !leads || log_.last() >= before_.last) << "a leader shortened its log";
   const auto* candidate = std::get_if<Candidate>(&role_);
   CHECK(!before_.led || candidate == nullptr) << "a leader became a candidate within its term";
   // 7
-  const bool advanced = leads && before_.led && hard_.commit > old.commit;
+  const bool advanced = leads && before_.led && hard_.commit > before_.commit;
   CHECK(!advanced || log_.GenerationAt(hard_.commit) == hard_.term)
       << "committed an entry of an earlier term by counting";
 }

@@ -91,7 +91,7 @@ Node::Node(const Options& options, HardState hard, Configurations configurations
   log_.Trim(delivery_.applied, LogCacheBytes(options_, members()));
   role_ = Looking{.notify_interval = options_.election_ticks};
   election_.Begin(VoteForSelf());
-  before_ = {hard_, delivery_, log_.last(), false};
+  before_ = {hard_.accepted, hard_.current, hard_.commit, delivery_, log_.last(), false};
 }
 
 const Traits& Node::traits() const {
@@ -99,7 +99,8 @@ const Traits& Node::traits() const {
 }
 
 void Node::Step(Event event) {
-  before_ = {hard_, delivery_, log_.last(), std::holds_alternative<Leading>(role_)};
+  before_ = {hard_.accepted, hard_.current, hard_.commit,
+             delivery_,      log_.last(),   std::holds_alternative<Leading>(role_)};
   if (auto* following = std::get_if<Following>(&role_); following != nullptr && following->epoch_first) {
     AcceptHistory(*following);
   }

@@ -88,7 +88,9 @@ class Node final : public Core {
     std::optional<Membership> membership;
   };
   struct Watermarks {  // the state before the latest event, for the invariants that compare
-    HardState hard;
+    Ballot accepted;
+    Epoch current;
+    LogIndex commit;
     Delivery delivery;
     LogIndex last;
     bool led = false;

@@ -70,12 +70,11 @@ void Node::CheckLeading(const Leading& leading) const {
 }
 
 void Node::CheckChange() const {
-  const HardState& old = before_.hard;
   const bool leads = std::holds_alternative<Leading>(role_);
   // 1
-  CHECK(hard_.accepted.number >= old.accepted.number) << "acceptedEpoch fell";
-  CHECK(hard_.current >= old.current) << "currentEpoch fell";
-  CHECK(hard_.commit >= old.commit);
+  CHECK(hard_.accepted.number >= before_.accepted.number) << "acceptedEpoch fell";
+  CHECK(hard_.current >= before_.current) << "currentEpoch fell";
+  CHECK(hard_.commit >= before_.commit);
   CHECK(delivery_.emitted >= before_.delivery.emitted && delivery_.applied >= before_.delivery.applied);
   // 3
   CHECK(!before_.led || !leads || log_.last() >= before_.last) << "a leader shortened its log";
