@@ -4,8 +4,9 @@
 // Owned by the log, which tells it of each change of a group's index. Thread rule: the owner's thread.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <cstdint>
-#include <map>
 #include <set>
 #include <utility>
 #include <vector>
@@ -19,13 +20,13 @@ class Holders {
  public:
   // `oldest` 0: the group holds none.
   void Note(GroupId group, SegmentNumber oldest) {
-    if (const auto known = by_group_.find(group); known != by_group_.end()) {
+    if (const auto known = by_group_.find(group.value); known != by_group_.end()) {
       if (known->second == oldest) return;
       by_segment_.erase({known->second, group});
       by_group_.erase(known);
     }
     if (oldest == 0) return;
-    by_group_.emplace(group, oldest);
+    by_group_.emplace(group.value, oldest);
     by_segment_.emplace(oldest, group);
   }
 
@@ -39,7 +40,7 @@ class Holders {
   }
 
  private:
-  std::map<GroupId, SegmentNumber> by_group_;
+  absl::flat_hash_map<std::uint64_t, SegmentNumber> by_group_;
   std::set<std::pair<SegmentNumber, GroupId>> by_segment_;
 };
 

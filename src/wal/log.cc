@@ -1,5 +1,7 @@
 #include "wal/log.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <deque>
 #include <map>
@@ -174,7 +176,7 @@ class LogImpl final : public Log {
   Incarnation incarnation_;
   bool fresh_ = false;
   std::map<GroupId, GroupLog> groups_;
-  std::map<GroupId, Life> lives_;
+  absl::flat_hash_map<std::uint64_t, Life> lives_;
   std::uint64_t lives_begun_ = 0;
   Holders held_;    // by entries that can be loaded
   Holders needed_;  // by those of them that a start needs
@@ -406,13 +408,13 @@ void LogImpl::Enqueue(Write::Member member, bool sync) {
 }
 
 LogImpl::Life& LogImpl::LifeOf(GroupId group) {
-  Life& life = lives_[group];
+  Life& life = lives_[group.value];
   if (life.number == 0) life.number = ++lives_begun_;
   return life;
 }
 
 bool LogImpl::Lives(GroupId group, std::uint64_t life) const {
-  const auto found = lives_.find(group);
+  const auto found = lives_.find(group.value);
   return life == 0 || (found != lives_.end() && found->second.number == life);
 }
 
@@ -430,7 +432,7 @@ void LogImpl::Begin(GroupId group, Bytes spec, std::function<void()> done) {
 void LogImpl::End(GroupId group, std::function<void()> done) {
   CHECK(!state_.closed) << "a group ends after Close";
   if (state_.failed) return;
-  lives_.erase(group);
+  lives_.erase(group.value);
   Writer& buffer = Tail().buffer;
   const auto offset = static_cast<std::uint32_t>(buffer.size());
   AppendGone(group, &buffer);
@@ -458,7 +460,7 @@ std::vector<GroupId> LogImpl::Laggards() const {
 
 void LogImpl::Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) {
   CHECK(!state_.closed) << "a release after Close";
-  if (state_.failed || !lives_.contains(group)) return;
+  if (state_.failed || !lives_.contains(group.value)) return;
   GroupLog& log = groups_[group];
   state_.released = state_.look = true;
   log.keep_from = std::max(log.keep_from, std::min(keep_from, meta.last.Next()));
