@@ -55,25 +55,6 @@ void Writer::PutBytes(std::string_view v) {
   out_.append(v);
 }
 
-std::string_view Reader::GetRaw(std::size_t length) {
-  if (length > in_.size()) {
-    Fail();
-    return {};
-  }
-  const std::string_view out = in_.substr(0, length);
-  in_.remove_prefix(length);
-  return out;
-}
-
-std::uint8_t Reader::Get8() {
-  if (in_.empty()) {
-    Fail();
-    return 0;
-  }
-  const auto v = static_cast<std::uint8_t>(in_.front());
-  in_.remove_prefix(1);
-  return v;
-}
 std::uint32_t Reader::Get32() {
   return LoadFixed<std::uint32_t>(GetRaw(4));
 }
@@ -84,7 +65,7 @@ std::uint64_t Reader::GetOrdered64() {
   return __builtin_bswap64(Get64());
 }
 
-std::uint64_t Reader::GetVarint() {
+std::uint64_t Reader::GetLongVarint() {
   std::uint64_t v = 0;
   int shift = 0;
   for (std::size_t at = 0; at < in_.size() && shift < 64; ++at, shift += 7) {
@@ -112,12 +93,7 @@ bool Reader::GetBool() {
 }
 
 std::string_view Reader::GetBytes() {
-  const std::uint64_t length = GetVarint();
-  if (length > in_.size()) {
-    Fail();
-    return {};
-  }
-  return GetRaw(length);
+  return GetRaw(GetVarint());
 }
 
 std::size_t Reader::GetCount(std::size_t min_size) {

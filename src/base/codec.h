@@ -51,15 +51,29 @@ class Reader {
  public:
   explicit Reader(std::string_view in) : in_(in) {}
 
-  std::uint8_t Get8();
+  std::uint8_t Get8() {
+    const std::string_view raw = GetRaw(1);
+    return raw.empty() ? 0 : static_cast<std::uint8_t>(raw.front());
+  }
   std::uint32_t Get32();
   std::uint64_t Get64();
   std::uint64_t GetOrdered64();
-  std::uint64_t GetVarint();
+  std::uint64_t GetVarint() {
+    const bool one_byte = !in_.empty() && static_cast<std::uint8_t>(in_.front()) < 0x80;
+    return one_byte ? Get8() : GetLongVarint();
+  }
   std::int64_t GetSigned();
   bool GetBool();               // anything but 0 or 1 is bad
   std::string_view GetBytes();  // a view into the input
-  std::string_view GetRaw(std::size_t length);
+  std::string_view GetRaw(std::size_t length) {
+    if (length > in_.size()) {
+      Fail();
+      return {};
+    }
+    const std::string_view raw(in_.data(), length);
+    in_.remove_prefix(length);
+    return raw;
+  }
   template <class IdType>
   IdType GetId() {
     return IdType(GetVarint());
@@ -77,6 +91,8 @@ class Reader {
   }
 
  private:
+  std::uint64_t GetLongVarint();
+
   std::string_view in_;
   bool ok_ = true;
 };
