@@ -25,7 +25,10 @@ EdgeBackend::~EdgeBackend() = default;
 void EdgeBackend::Propose(const coord::RequestContext& context, coord::Command command,
                           std::function<void(Result<coord::CommandOutcome>)> done) {
   proposals_.Begin({context, std::move(command)}, std::move(done), [this](auto& trip) {
-    group_.Propose(trip.question.context, std::move(trip.question.body), trip.Answerer());
+    // A put is cheaper to copy than to free here, where the allocator would have to hand its memory back to the edge.
+    auto& [as, asked] = trip.question;
+    const bool put = std::holds_alternative<coord::PutRequest>(asked.body);
+    group_.Propose(as, put ? asked : std::move(asked), trip.Answerer());
   });
 }
 
