@@ -27,6 +27,7 @@ Edge::Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, spa
       doors_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, lobby, &backend_.crossing()),
       listener_(reactor_, port.limits(), &doors_, this) {
   port.ShareWith(listener_);
+  lobby.OpenToEdges();
 }
 
 std::thread::native_handle_type Edge::Start(const std::string& name) {

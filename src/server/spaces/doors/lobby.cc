@@ -26,6 +26,7 @@ void Lobby::Enter(const std::string& name, std::function<void(Entered)> done) {
 }
 
 void Lobby::Publish(GroupId group) {
+  if (!has_edges_) return;
   if (const auto found = leases_.find(group); found != leases_.end()) found->second->home.Publish();
 }
 

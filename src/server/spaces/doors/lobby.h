@@ -39,6 +39,7 @@ class Lobby {
   // Once a copy has said who leads, or none could be reached in time; often from inside. REQUIRES another name than
   // default.
   void Enter(const std::string& name, std::function<void(Entered)> done);
+  void OpenToEdges() { has_edges_ = true; }  // before anybody enters
   void Publish(GroupId group);
   void Look();  // at the table, and at who is still needed
   std::size_t size() const { return leases_.size(); }
@@ -48,6 +49,7 @@ class Lobby {
   fleet::Site& site_;
   fleet::Backends& backends_;
   const std::vector<std::string> domains_;
+  bool has_edges_ = false;
   std::map<GroupId, std::shared_ptr<Lease>> leases_;
 };
 
