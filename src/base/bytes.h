@@ -92,6 +92,7 @@ class PackedBytes {
   ~PackedBytes() { Take(); }
 
   Bytes Unpacked() const;
+  void ExpectRelease() const { __builtin_prefetch(block_, 1); }  // which counts down in the block
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
 

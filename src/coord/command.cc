@@ -301,6 +301,15 @@ Result<Command> DecodeCommand(const Bytes& encoded) {
   return decoded;
 }
 
+std::string_view KeyOfPut(std::string_view encoded) {
+  static const std::uint8_t put = RulesOf(PutRequest()).number;
+  Reader in(encoded);
+  if (in.Get8() != kFormatVersionOfFields) return {};
+  in.GetRaw(kLeaderEnd - 1);
+  while (in.GetVarint() != 0) in.GetBytes();
+  return in.Get8() == put ? KeyOfPutBody(&in) : std::string_view();
+}
+
 void StampCommand(std::string& encoded, std::uint64_t cluster_time_ns, std::int64_t wall_time_ns,
                   consensus::Ballot leader) {
   const std::uint8_t version = encoded.empty() ? 0 : static_cast<std::uint8_t>(encoded[0]);

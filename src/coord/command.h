@@ -80,6 +80,8 @@ inline constexpr std::uint32_t kFieldsLevel = 5;  // commands have extensible fi
 std::string EncodeCommand(const Command& command, std::uint32_t level = kFeatureLevelMin);
 // Values share `encoded`'s memory. UNIMPLEMENTED: of a newer build; DATA_LOSS: damaged.
 Result<Command> DecodeCommand(const Bytes& encoded);
+// Of an encoded put, without decoding the rest. Empty for all else, and for the formats below kFieldsLevel.
+std::string_view KeyOfPut(std::string_view encoded);
 // Overwrites the two clocks of an encoded command in place, and puts `leader` into it unless that is zero. REQUIRES
 // what DecodeCommand takes.
 void StampCommand(std::string& encoded, std::uint64_t cluster_time_ns, std::int64_t wall_time_ns,

@@ -495,6 +495,8 @@ TEST(CommandFormatTest, AnyCommandSurvivesARoundTrip) {
     RC_ASSERT(decoded->envelope == command.envelope);
     RC_ASSERT(decoded->body.index() == command.body.index());
     RC_ASSERT(EncodeCommand(*decoded, level) == encoded);
+    const auto* put = level == kFieldsLevel ? std::get_if<PutRequest>(&command.body) : nullptr;
+    RC_ASSERT(std::string(KeyOfPut(encoded)) == (put == nullptr ? "" : put->key));
   }));
 }
 
@@ -507,6 +509,7 @@ TEST(CommandFormatTest, GarbageNeverCrashesTheDecoder) {
     const Bytes bytes = Text(encoded);
     const Result<Command> decoded = DecodeCommand(bytes);
     if (decoded.ok()) EncodeCommand(*decoded);
+    RC_ASSERT(KeyOfPut(encoded).size() < encoded.size());
   }));
 }
 

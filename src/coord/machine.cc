@@ -1,5 +1,7 @@
 #include "coord/machine.h"
 
+#include <algorithm>
+#include <array>
 #include <limits>
 #include <utility>
 #include <variant>
@@ -25,6 +27,7 @@ namespace quorate::coord {
 namespace {
 
 constexpr int kReadAttemptsMax = 100;
+constexpr std::size_t kExpectedMax = 128;        // what more would fetch is gone from the cache before it is used
 constexpr std::uint64_t kRetryNs = 100'000'000;  // after a read that failed
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kSparingShare = 10;
@@ -50,7 +53,8 @@ class GroupMachine final : public Machine {
         znode_chores_(options_.reap_znodes_every_ns),
         applied_(engine.flushed()) {}
 
-  bool Prepare(const consensus::Entry& entry, std::function<void()> ready) override;
+  void Expect(std::span<const consensus::Entry> entries) override;
+  bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) override;
   Status halted() const override { return halted_; }
   std::unique_ptr<replica::Outcome> Apply(const consensus::Entry& entry) override;
   LogIndex applied() const override { return applied_; }
@@ -181,13 +185,23 @@ class GroupMachine final : public Machine {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
+void GroupMachine::Expect(std::span<const consensus::Entry> entries) {
+  std::array<std::string_view, kExpectedMax> keys;
+  std::size_t count = 0;
+  for (const consensus::Entry& entry : entries.first(std::min(entries.size(), keys.size()))) {
+    if (entry.kind != consensus::EntryKind::kCommand) continue;
+    if (const std::string_view key = KeyOfPut(entry.payload.view()); !key.empty()) keys.at(count++) = key;
+  }
+  keyspace().ExpectPuts(std::span(keys).first(count));
+}
+
 // Only commands that answer with old values, compare them, or read ranges can need the disk. Entries are also held back
 // here while too much waits for the disk: that bounds the memory of followers, whom nobody asks before proposing.
-bool GroupMachine::Prepare(const consensus::Entry& entry, std::function<void()> ready) {
+bool GroupMachine::Prepare(const consensus::Entry& entry, const std::function<void()>& ready) {
   CHECK(entry.index == applied_.Next()) << "entry " << entry.index.value << " is prepared after " << applied_.value;
   const std::uint64_t bound = state_->buffer->options().backlog_bytes;
   if (backlog_bytes() > bound + bound / 4) {
-    state_->buffer->WhenBelow(bound, std::move(ready));
+    state_->buffer->WhenBelow(bound, ready);
     return false;
   }
   if (entry.kind != consensus::EntryKind::kCommand) return true;
@@ -215,7 +229,7 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, std::function<void()> 
     return false;
   }
   if (prepared_->reads == nullptr) prepared_->reads = std::make_shared<store::ReadSet>(std::move(first));
-  timeline().Load(prepared_->reads, WhenLoaded(std::move(ready)));
+  timeline().Load(prepared_->reads, WhenLoaded(ready));
   return false;
 }
 

@@ -35,9 +35,11 @@ Status Copy::Start(Sinks sinks) {
   around.linked = [this] { return links_.Linked(); };
   around.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
     applied_at_ns_ = site_.now_ns();
+    stirred_ = true;
     on_applied(*this);
   };
   around.chores = [this] {
+    stirred_ = true;
     MeetMembers();
     steering_->Tick();
   };
@@ -96,7 +98,7 @@ bool Copy::HearsAMajority() const {
 // A leader that still hears a majority has nothing to find out.
 void Copy::OnSilent(ReplicaId node) {
   replica::Group& group = host_->group();
-  const ReplicaId leader = group.status().leadership.leader.value_or(ReplicaId());
+  const ReplicaId leader = group.leadership().leader.value_or(ReplicaId());
   if (coord::SeatOf(leader) == coord::SeatOf(node) || !HearsAMajority()) group.Wake();
 }
 
@@ -107,7 +109,7 @@ bool Copy::serves() const {
 }
 
 bool Copy::leads() const {
-  return host_->group().status().leadership.role == consensus::Role::kLeader;
+  return host_->group().leadership().role == consensus::Role::kLeader;
 }
 
 coord::ClusterView Copy::view() const {
@@ -147,7 +149,8 @@ std::uint64_t Copy::Requests() const {
 }
 
 void Copy::Measure() {
-  const std::uint64_t before = std::exchange(requests_, Requests());
+  const std::uint64_t before = requests_;
+  if (std::exchange(stirred_, false)) requests_ = Requests();  // a thousand that sleep are not looked at
   load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (requests_ - before);
 }
 

@@ -64,6 +64,7 @@ class Copy {
   std::uint64_t applied_at_ns_ = 0;
   std::uint64_t requests_ = 0;  // at the last Measure
   std::uint64_t load_sum_ = 0;
+  bool stirred_ = true;  // it was awake since the last Measure
   bool held_ = false;
   bool keeping_ = false;
   bool kept_ = false;

@@ -126,19 +126,15 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
     };
   }
   const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::RoomCost(command.body);
-  if (cost == 0) return Submit(deadline_ns, std::move(command), std::move(done));
   // As etcd: whoever meets the limit raises the alarm, and the request that met it is refused.
-  if (OverQuota(cost)) {
+  if (cost != 0 && OverQuota(cost)) {
     if (!std::holds_alternative<coord::WriteZnodes>(command.body) &&
         !std::holds_alternative<coord::PreparePart>(command.body)) {
       return RaiseNoSpace([done = std::move(done)] { done(coord::errors::NoSpace()); });
     }
     RaiseNoSpace([] {});  // the alarm refuses it in its session's turn, and unless it is a repeat
   }
-  Submit(deadline_ns, std::move(command), [this, done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
-    if (outcome.ok() && outcome->status.ok() && OverQuota(0)) RaiseNoSpace([] {});  // several passed at once
-    done(std::move(outcome));
-  });
+  Submit({deadline_ns, 0, cost != 0}, std::move(command), std::move(done));
 }
 
 // As etcd's answer does, this one means that the member's vote is needed no more: whoever reads it may stop the
@@ -172,16 +168,15 @@ void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
   raise.envelope.group = group_id_;
   raise.envelope.auth_revision = coord::ServerIdentity().auth_revision;
-  Submit(0, std::move(raise), [this, done = std::move(done)](const Result<coord::CommandOutcome>&) {
+  Submit({}, std::move(raise), [this, done = std::move(done)](const Result<coord::CommandOutcome>&) {
     raising_ = false;
     done();
   });
 }
 
-void GroupBackend::Submit(std::uint64_t deadline_ns, coord::Command&& command, Done&& done, std::uint64_t limit_ns) {
-  group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), deadline_ns,
-                 [this, deadline_ns, limit_ns, kind = command.body.index(),
-                  done = std::move(done)](replica::ProposeResult&& result) {
+void GroupBackend::Submit(Terms terms, coord::Command&& command, Done&& done) {
+  group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), terms.deadline_ns,
+                 [this, terms, kind = command.body.index(), done = std::move(done)](replica::ProposeResult&& result) {
                    if (result.fate != replica::Fate::kApplied) {
                      done(FromFate(result.fate));
                      return;
@@ -191,25 +186,26 @@ void GroupBackend::Submit(std::uint64_t deadline_ns, coord::Command&& command, D
                    // A leader that is damaged may have put something else under this proposal's number.
                    if (outcome->kind != kind) return done(coord::errors::AnotherExecuted());
                    if (!outcome->status.ok() && std::holds_alternative<coord::PartReply>(outcome->body)) {
-                     return SubmitWhenFree(deadline_ns, *outcome, done, limit_ns);
+                     return SubmitWhenFree(terms, *outcome, done);
                    }
+                   if (terms.adds && outcome->status.ok() && OverQuota(0))
+                     RaiseNoSpace([] {});  // several passed at once
                    outcome->index = result.index;
                    done(std::move(*outcome));
                  });
 }
 
-void GroupBackend::SubmitWhenFree(std::uint64_t deadline_ns, const coord::CommandOutcome& refused, Done done,
-                                  std::uint64_t limit_ns) {
+void GroupBackend::SubmitWhenFree(Terms terms, const coord::CommandOutcome& refused, Done done) {
   auto turned = *coord::across::Decode<coord::across::TurnedAway>(std::get<coord::PartReply>(refused.body).bytes);
   const Bytes command(std::move(turned.command));
-  if (limit_ns == 0) limit_ns = waiting().LimitFor(deadline_ns);
-  auto go = [this, deadline_ns, limit_ns, command, done = std::move(done)](const Status& free) mutable {
+  if (terms.limit_ns == 0) terms.limit_ns = waiting().LimitFor(terms.deadline_ns);
+  auto go = [this, terms, command, done = std::move(done)](const Status& free) mutable {
     if (!free.ok()) return done(free);
     coord::Command again = *coord::DecodeCommand(command);
     again.envelope.leader = {};  // who leads now stamps it
-    Submit(deadline_ns, std::move(again), std::move(done), limit_ns);
+    Submit(terms, std::move(again), std::move(done));
   };
-  waiting().Add(limit_ns, {{turned.by}, refused.status, std::move(go), command.size()});
+  waiting().Add(terms.limit_ns, {{turned.by}, refused.status, std::move(go), command.size()});
 }
 
 void GroupBackend::WaitFor(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns,
@@ -231,7 +227,7 @@ void GroupBackend::StopWaiting() {
 }
 
 bool GroupBackend::Leads() const {
-  return group_.status().leadership.role == consensus::Role::kLeader;
+  return group_.leadership().role == consensus::Role::kLeader;
 }
 
 void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
@@ -243,15 +239,15 @@ void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::functi
 }
 
 coord::ClusterView GroupBackend::cluster() const {
-  const replica::GroupStatus status = group_.status();
+  const consensus::Leadership& leadership = group_.leadership();
   coord::ClusterView view;
   view.cluster = cluster_;
   view.self = self_.id;
-  view.leader = status.leadership.leader.value_or(ReplicaId());
-  view.term = status.leadership.ballot.number;
-  view.commit = status.commit;
-  view.applied = status.applied;
-  view.self_is_learner = status.leadership.role == consensus::Role::kLearner;
+  view.leader = leadership.leader.value_or(ReplicaId());
+  view.term = leadership.ballot.number;
+  view.commit = group_.decided();
+  view.applied = machine_.applied();
+  view.self_is_learner = leadership.role == consensus::Role::kLearner;
   view.revision = machine_.revision();
   view.auth_enabled = machine_.auth().enabled();
   view.answer_bytes_max = machine_.answer_bytes_max();

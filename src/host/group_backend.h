@@ -37,7 +37,7 @@ class GroupBackend final : public coord::MachineBackend {
   // Who says true calls ResumeWatches later.
   void PaceWatchesBy(std::function<bool()> lag) { sinks_lag_ = std::move(lag); }
   void set_quota_bytes(std::int64_t bytes) { quota_bytes_ = bytes; }
-  bool asleep() const { return group_.status().asleep; }
+  bool asleep() const { return group_.asleep(); }
   bool Leads() const;
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
@@ -57,6 +57,12 @@ class GroupBackend final : public coord::MachineBackend {
   }
 
  private:
+  struct Terms {  // of a command on its way
+    std::uint64_t deadline_ns = 0;
+    std::uint64_t limit_ns = 0;  // until when it may wait for held keys; 0: it has not begun to
+    bool adds = false;           // to what the quota counts
+  };
+
   void ProposeAs(const coord::Identity& who, const coord::RequestContext& context, coord::Command&& command,
                  Done&& done) override;
   void Post(std::function<void()> task) override { executor_.Post(std::move(task)); }
@@ -69,10 +75,8 @@ class GroupBackend final : public coord::MachineBackend {
   bool IsCapable(std::uint32_t level) const;
   void ProposeIfKnown(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void WhenCapable(std::uint64_t deadline_ns, coord::Command&& command, int turns, Done&& done);
-  // `limit_ns`: until when it may wait for held keys; 0: it has not begun to.
-  void Submit(std::uint64_t deadline_ns, coord::Command&& command, Done&& done, std::uint64_t limit_ns = 0);
-  void SubmitWhenFree(std::uint64_t deadline_ns, const coord::CommandOutcome& refused, Done done,
-                      std::uint64_t limit_ns);
+  void Submit(Terms terms, coord::Command&& command, Done&& done);
+  void SubmitWhenFree(Terms terms, const coord::CommandOutcome& refused, Done done);
   Waiting& waiting();
   void WhenGone(ReplicaId member, int turns, std::function<void()> done);
   bool OverQuota(std::uint64_t cost) const;

@@ -93,7 +93,7 @@ class GroupHostImpl final : public GroupHost {
     };
     options.hold = [this] { return machine_->backlogged() || (options_.group.hold && options_.group.hold()); };
     options.may_sleep = [this] {
-      const bool informed = present_->now() || !group_->status().leadership.leader;
+      const bool informed = present_->now() || !group_->leadership().leader;
       return informed && (!options_.group.may_sleep || options_.group.may_sleep());
     };
     options.on_wake = [this] {

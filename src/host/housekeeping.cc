@@ -20,6 +20,7 @@ Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, co
     : published_(options.self),
       joined_(!IsVoter(options.group.core.initial, options.self.id)),
       of_a_space_(options.of_a_space()),
+      phase_ns_(options.group.phase_ns),
       chores_(std::move(chores)),
       backend_(backend),
       present_(present),
@@ -45,11 +46,11 @@ void Housekeeping::OnWake() {
   ScheduleTick();
 }
 
-// All spaces at the same moments: the node wakes once.
+// All groups at the same moments, at which they tick too: the node wakes once.
 void Housekeeping::ScheduleTick() {
   dozing_ = of_a_space_ && backend_.asleep() && !(backend_.Leads() && backend_.machine().HasChores());
   const std::uint64_t every_ns = dozing_ ? kDozeNs : kTickNs;
-  const std::uint64_t into_ns = of_a_space_ ? (clock_.MonotonicNs() + kBetweenNs) % kTickNs : kBetweenNs;
+  const std::uint64_t into_ns = (clock_.MonotonicNs() + phase_ns_ + kBetweenNs) % kTickNs;
   timer_ = executor_.After(every_ns + kBetweenNs - into_ns, [this] { Tick(); });
 }
 

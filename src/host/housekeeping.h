@@ -40,6 +40,7 @@ class Housekeeping {
   const coord::PublishMember published_;  // what the cluster should know of this member
   const bool joined_;                     // it is not one of the first members
   const bool of_a_space_;
+  const std::uint64_t phase_ns_;
   const std::function<void()> chores_;
   GroupBackend& backend_;
   const members::Present& present_;

@@ -91,7 +91,7 @@ Status QuorumGuards::CanRemove(const Members& members, ReplicaId leaving) const 
 Status QuorumGuards::CanPromote(const Members& members, ReplicaId learner) const {
   const auto found = std::find_if(members.begin(), members.end(), [&](const auto& m) { return m.id == learner; });
   if (found == members.end() || !found->learner) return Status::Ok();
-  const bool leads = group_.status().leadership.role == consensus::Role::kLeader;
+  const bool leads = group_.leadership().role == consensus::Role::kLeader;
   const bool ready = leads ? caught_up_().contains(learner) : surroundings_.linked().contains(learner);
   return ready ? Status::Ok() : coord::errors::LearnerNotReady();
 }

@@ -11,13 +11,13 @@ constexpr std::uint64_t kBehindMax = 1000;  // entries
 }  // namespace
 
 bool GroupControl::leads() const {
-  const consensus::Leadership leadership = group_.status().leadership;
+  const consensus::Leadership leadership = group_.leadership();
   return leadership.role == consensus::Role::kLeader && leadership.established;
 }
 
 std::set<ReplicaId> GroupControl::CaughtUp() const {
   std::set<ReplicaId> caught_up;
-  const LogIndex commit = group_.status().commit;
+  const LogIndex commit = group_.decided();
   for (const auto& [id, peer] : group_.progress()) {
     if (peer.live && !peer.snapshot && peer.match && peer.match.value + kBehindMax >= commit.value)
       caught_up.insert(id);

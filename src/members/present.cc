@@ -11,7 +11,7 @@ constexpr std::uint64_t kNever = ~std::uint64_t{0};
 Present::Present(replica::Group& group, std::function<void()> reached) : group_(group), reached_(std::move(reached)) {}
 
 std::optional<Present::Met> Present::Leader() const {
-  const consensus::Leadership leadership = group_.status().leadership;
+  const consensus::Leadership leadership = group_.leadership();
   if (!leadership.leader) return std::nullopt;
   return Met(*leadership.leader, leadership.ballot);
 }

@@ -17,9 +17,12 @@ std::uint64_t SizeOf(const consensus::Entry& entry) {
 }  // namespace
 
 ApplyQueue::ApplyQueue(StateMachine& machine, LogIndex decided, std::function<void()> wake)
-    : machine_(machine), wake_(std::move(wake)), decided_(decided), alive_(std::make_shared<const bool>(true)) {}
+    : machine_(machine), wake_(std::move(wake)), decided_(decided), alive_(std::make_shared<const bool>(true)) {
+  StopWaiting();
+}
 
 void ApplyQueue::Push(std::vector<consensus::Entry> entries) {
+  if (entries.size() > 1 && queue_.empty() && !blocked_) machine_.Expect(entries);
   for (consensus::Entry& entry : entries) {
     CHECK(entry.index == decided_.Next()) << "entry " << entry.index.value << " decided after " << decided_.value;
     decided_ = entry.index;
@@ -52,28 +55,26 @@ bool ApplyQueue::Run(const Executed& executed) {
 
 bool ApplyQueue::Prepared(const consensus::Entry& entry) {
   if (waiting_) return false;
-  waiting_ = true;
-  const bool ready =
-      machine_.Prepare(entry, [this, generation = generation_, alive = std::weak_ptr<const bool>(alive_)] {
-        if (alive.expired() || generation != generation_) return;
-        waiting_ = false;
-        wake_();
-      });
-  if (ready || QUORATE_BUG(replica_skips_prepare_wait)) {
-    ++generation_;
-    waiting_ = false;
-    return true;
-  }
+  if (machine_.Prepare(entry, ready_)) return true;
+  if (QUORATE_BUG(replica_skips_prepare_wait)) return true;
   QUORATE_PROBE(replica_apply_waits_for_cold_data);
+  waiting_ = true;
   return false;
+}
+
+void ApplyQueue::StopWaiting() {
+  waiting_ = false;
+  ready_ = [this, generation = ++generation_, alive = std::weak_ptr<const bool>(alive_)] {
+    if (alive.expired() || generation != generation_) return;
+    waiting_ = false;
+    wake_();
+  };
 }
 
 void ApplyQueue::Block(LogIndex upto) {
   blocked_ = true;
   decided_ = std::max(decided_, upto);
-  // The machine forgets what it had prepared when the installation begins.
-  waiting_ = false;
-  ++generation_;
+  StopWaiting();  // the machine forgets what it had prepared when the installation begins
   while (!queue_.empty() && queue_.front().index <= upto) PopFront();
 }
 

@@ -48,6 +48,7 @@ class ApplyQueue {
 
  private:
   bool Prepared(const consensus::Entry& entry);
+  void StopWaiting();
   void PopFront();
 
   StateMachine& machine_;
@@ -58,6 +59,7 @@ class ApplyQueue {
   bool blocked_ = false;
   bool waiting_ = false;          // for Prepare's call
   std::uint64_t generation_ = 0;  // calls of Prepare for entries that were dropped since are told by it
+  std::function<void()> ready_;   // what Prepare calls, of this generation
   std::shared_ptr<const bool> alive_;
 };
 

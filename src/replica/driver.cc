@@ -27,13 +27,14 @@ Driver::Driver(DriverEnv env, std::unique_ptr<consensus::Core> core, LogIndex lo
       alive_(std::make_shared<const bool>(true)) {}
 
 void Driver::Step(consensus::Event event) {
-  core_->Step(std::move(event));
   SchedulePump();
+  core_->Step(std::move(event));
 }
 
 void Driver::SchedulePump() {
   if (pump_scheduled_) return;
   pump_scheduled_ = true;
+  listener_.BeforeEvents();
   env_.executor.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
     if (!alive.expired()) Pump();
   });

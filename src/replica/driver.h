@@ -45,6 +45,7 @@ class DriverListener {
   virtual void OnSendSnapshot(ReplicaId to) = 0;
   virtual void OnForgetful(ReplicaId peer) = 0;      // consensus::Ready::forgetful
   virtual void OnFailure(const Status& status) = 0;  // the machine cannot go on
+  virtual void BeforeEvents() {}                     // of a turn; from SchedulePump
   virtual void BeforePump() = 0;                     // last moment to step events of this turn
   virtual void OnReady(bool /*may_quiesce*/) {}      // the core has something to say
   virtual void AfterPump(LogIndex applied) = 0;
@@ -68,7 +69,7 @@ class Driver {
   void UseSnapshots(Snapshots* snapshots) { installer_.Begin(snapshots, log_start_); }
   void SnapshotArrived(const consensus::SnapshotMeta& meta) { installer_.Arrived(meta); }
   void Step(consensus::Event event);  // and pumps before the loop's next turn is over
-  // From BeforePump only: the pump under way acts on it.
+  // REQUIRES that a pump is under way or scheduled, which acts on it.
   void StepInPump(consensus::Event event) { core_->Step(std::move(event)); }
   void SchedulePump();
   void SetLink(ReplicaId peer, LinkId link);  // 0 = there is none

@@ -33,7 +33,7 @@ class SetMachine final : public StateMachine {
     return std::make_unique<Outcome>();
   }
   LogIndex applied() const override { return applied_; }
-  bool Prepare(const consensus::Entry&, std::function<void()>) override { return true; }
+  bool Prepare(const consensus::Entry&, const std::function<void()>&) override { return true; }
   LogIndex flushed() const override { return LogIndex(); }
   std::shared_ptr<SnapshotSource> OpenSnapshot() override { return nullptr; }
   std::unique_ptr<SnapshotSink> BeginInstall(LogIndex) override { return nullptr; }

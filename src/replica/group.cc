@@ -16,12 +16,12 @@
 #include "replica/reads.h"
 #include "replica/sleep.h"
 #include "replica/snapshots.h"
+#include "replica/ticker.h"
 
 namespace quorate::replica {
 namespace {
 
 constexpr std::uint64_t kTicksBetweenSweeps = 10;  // deadlines are seconds; looking every 100 ms is close enough
-constexpr std::uint64_t kTicksAtOnceMax = 5;
 // Heartbeats, votes and acknowledgements are smaller, appends that carry anything are larger.
 constexpr std::size_t kSmallMessageBytes = 256;
 
@@ -45,6 +45,12 @@ std::uint64_t DroppedByCore(const consensus::Core& core) {
   return counters.dropped;
 }
 
+// A rest is a small part of a follower's patience: that much of a hold-up counts.
+Ticker::Grid GridOf(const GroupOptions& options) {
+  return {options.tick_ns, options.phase_ns,
+          std::clamp<std::uint64_t>(options.core.election_ticks / 3, 1, kTicksBetweenSweeps)};
+}
+
 struct Beginning {
   LogIndex log_start;                                       // the last entry that the log has released
   bool alone = false;                                       // there is nobody to ask for a snapshot
@@ -65,8 +71,6 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
         dispatch_{false, false, HeldProposals(options_.pending_bytes_max)},
         applied_seen_(env.machine.applied()) {}
 
-  ~GroupImpl() override { env_.executor.Cancel(clockwork_.timer); }
-
   Status Begin(const Beginning& start) {
     if (options_.make_snapshots) snapshots_ = options_.make_snapshots(*this, env_.machine);
     release_.Restart(start.log_start);
@@ -75,7 +79,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (snapshots_ != nullptr) driver_.UseSnapshots(snapshots_.get());
     NoteStanding(driver_.core().MetaAt(std::max(start.log_start, env_.machine.applied())).members);
     driver_.SchedulePump();
-    ScheduleTick();
+    ticker_.Start();
     return Status::Ok();
   }
 
@@ -158,6 +162,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     }
     return status;
   }
+  const consensus::Leadership& leadership() const override { return leadership_; }
+  LogIndex decided() const override { return driver_.decided(); }
+  bool asleep() const override { return sleep_.asleep(); }
   const consensus::Membership& membership() const override { return standing_.in_force; }
   std::map<ReplicaId, PeerProgress> progress() const override {
     return peers_.Progress(driver_.core(), options_.core.self, env_.clock.MonotonicNs());
@@ -227,11 +234,6 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     bool refused = false;  // a proposal was: the next tick tries again, not the next message
     bool warned = false;   // of a command that is not understood
     HeldProposals forwarded;
-  };
-  struct Clockwork {
-    std::uint64_t ticks = 0;
-    env::TimerId timer = 0;
-    LogIndex decided;  // at the last tick
   };
 
   void OnMessage(ReplicaId peer, LinkId link, CoreMessage message) {
@@ -304,6 +306,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     sleep_.Wake();
     for (const consensus::Entry& entry : decided) {
       release_.Note(entry.index, entry.payload.size() + ApplyQueue::kEntryOverheadBytes);
+      if (entry.origin.replica == options_.core.self) proposals_.Expect(entry.origin.proposal);
     }
   }
   void OnExecuted(const consensus::Entry& entry, std::unique_ptr<Outcome> outcome) override {
@@ -351,6 +354,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
   void OnReady(bool may_quiesce) override { sleep_.OnReady(may_quiesce); }
 
+  void BeforeEvents() override { Tick(ticker_.TakePassed()); }
   void BeforePump() override {
     Dispatch();
     if (const std::optional<ReadId> round = reads_.BeginRound(env_.clock.MonotonicNs())) {
@@ -369,6 +373,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       reads_.ServeUpTo(applied);
     }
     sleep_.AfterPump();
+    ticker_.RingWithin(TicksToRest());
   }
 
   struct Executed {  // of this member's clients, in this turn
@@ -422,6 +427,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   // Sends what waits to whoever leads now; leaves it waiting when nobody does.
   void Dispatch() {
     DispatchForwarded();
+    if (!proposals_.has_waiting()) return;
     if (!leadership_.leader || !leadership_.established || dispatch_.refused || IsHeld()) return;
     const ReplicaId leader = *leadership_.leader;
     if (!Leads() && !driver_.linked(leader)) return;
@@ -429,7 +435,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     const std::uint64_t now_ns = env_.clock.MonotonicNs();
     const std::int64_t wall_ns = env_.clock.WallNs();
     while (std::optional<WaitingProposal> next = proposals_.NextWaiting()) {
-      std::string command = next->command;
+      if (Leads() && next->members == nullptr) env_.machine.Stamp(next->command, now_ns, wall_ns);
+      Bytes command = Bytes::Copy(next->command);
       std::optional<consensus::Membership> members;
       if (next->members != nullptr) members = *next->members;
       const ProposalId id = proposals_.MarkSent(*std::move(next), leader);
@@ -437,10 +444,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       if (members) {
         DispatchChange(origin, leader, *std::move(members));
       } else if (Leads()) {
-        env_.machine.Stamp(command, now_ns, wall_ns);
-        driver_.StepInPump(consensus::Propose{origin, Bytes(std::move(command))});
+        driver_.StepInPump(consensus::Propose{origin, std::move(command)});
       } else {
-        Send(leader, ForwardedProposal{origin, Bytes(std::move(command))});
+        Send(leader, ForwardedProposal{origin, std::move(command)});
       }
     }
   }
@@ -571,15 +577,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     const std::uint64_t latest = env_.clock.MonotonicNs() + options_.request_timeout_ns;
     return deadline_ns == 0 || deadline_ns > latest ? latest : deadline_ns;
   }
-  // Groups that sleep are many. They tick at the same moments, which is one wake-up and one write to each peer for all.
-  void ScheduleTick(std::uint64_t ticks = 1) {
-    const std::uint64_t every = ticks * options_.tick_ns;
-    const std::uint64_t into = options_.sleep_after_ticks == 0 ? 0 : env_.clock.MonotonicNs() % options_.tick_ns;
-    const std::uint64_t early = 4 * into > 3 * options_.tick_ns ? options_.tick_ns : 0;
-    clockwork_.timer = env_.executor.After(every + early - into, [this, ticks] { OnTicks(ticks); });
+  // What waits for a leader, or for its flushing, is tried again with every tick.
+  std::uint64_t TicksToRest() const {
+    if (proposals_.has_waiting() || !dispatch_.forwarded.empty() || dispatch_.refused) return 1;
+    return driver_.core().NextDeadline().value_or(Ticks(kTicksBetweenSweeps)).value;
   }
-
-  const consensus::Leadership& leadership() const override { return leadership_; }
 
   bool IsIdle() const override {
     return proposals_.size() == 0 && reads_.size() == 0 && dispatch_.forwarded.empty() && !transfer_ &&
@@ -590,24 +592,23 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (asleep) {
       // A quiet group never writes enough for its next release, which would take the file of a snapshot along.
       if (standing_.arrived && MayRelease()) snapshots_->RemoveUpTo(env_.machine.flushed());
-      return env_.executor.Cancel(clockwork_.timer);
+      return ticker_.Stop();
     }
-    ScheduleTick();
+    ticker_.Start();
     if (options_.on_wake) options_.on_wake();
   }
-  void OnTicks(std::uint64_t ticks) {
-    for (; ticks > 0; --ticks) {
-      if (++clockwork_.ticks % kTicksBetweenSweeps == 0) Sweep(env_.clock.MonotonicNs());
-      driver_.Step(consensus::Tick{});
-      sleep_.OnTick();
-    }
+  // A pump is on its way.
+  void Tick(std::uint64_t ticks) {
+    ticks_unswept_ += ticks;
+    for (; ticks > 0; --ticks) driver_.StepInPump(consensus::Tick{});
+  }
+  void OnRing(std::uint64_t ticks) {
+    driver_.SchedulePump();
+    if (ticks_unswept_ + ticks >= kTicksBetweenSweeps) Sweep(env_.clock.MonotonicNs());
+    Tick(ticks);
+    ticks_unswept_ %= kTicksBetweenSweeps;
+    sleep_.OnTicks(ticks);
     dispatch_.refused = false;
-    // One of many that is getting on needs no exact time, as long as a few ticks at once cannot end a follower's
-    // patience.
-    const bool gets_on = std::exchange(clockwork_.decided, driver_.decided()) != driver_.decided();
-    const std::uint64_t few =
-        std::min({kTicksAtOnceMax, options_.core.heartbeat_ticks, options_.core.election_ticks / 6});
-    ScheduleTick(gets_on && options_.sleep_after_ticks != 0 ? std::max<std::uint64_t>(few, 1) : 1);
   }
 
   void Sweep(std::uint64_t now) {
@@ -638,7 +639,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   LogIndex applied_seen_;
   std::uint64_t messages_dropped_ = 0;
   std::uint64_t read_barriers_ = 0;
-  Clockwork clockwork_;
+  std::uint64_t ticks_unswept_ = 0;
+  Ticker ticker_{GridOf(options_), env_.executor, env_.clock, [this](std::uint64_t ticks) { OnRing(ticks); }};
   Sleep sleep_{options_.core.self, options_.sleep_after_ticks, driver_, *this};
   std::unique_ptr<Snapshots> snapshots_;
 };

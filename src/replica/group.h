@@ -67,6 +67,7 @@ struct GroupOptions {
   consensus::Protocol protocol = consensus::Protocol::kRaft;
   consensus::Options core;
   std::uint64_t tick_ns = 10'000'000;  // heartbeat 50 ms = 5 ticks, election 300 to 600 ms = 30 to 60 ticks
+  std::uint64_t phase_ns = 0;          // of the node's ticks against its clock: members on one machine are not in step
   std::uint64_t request_timeout_ns = 7'000'000'000;  // etcd's 5 s plus two election timeouts
   std::uint64_t pending_bytes_max = 64 << 20;        // proposals of this member's clients that are not yet answered
   // Decided entries that are not executed yet. Over it this member refuses its clients' proposals and, as leader, what
@@ -146,6 +147,10 @@ class Group : public env::TransportListener {
   virtual void Abandon() = 0;
 
   virtual GroupStatus status() const = 0;
+  // Parts of it, for who asks with every request.
+  virtual const consensus::Leadership& leadership() const = 0;
+  virtual LogIndex decided() const = 0;
+  virtual bool asleep() const = 0;
   virtual const consensus::Membership& membership() const = 0;     // in force: as of the newest entry in the log
   virtual std::map<ReplicaId, PeerProgress> progress() const = 0;  // of the others; empty unless this member leads
   // The voter that a leader had best hand over to: live, and the furthest. Empty unless this member leads.

@@ -36,11 +36,11 @@ using FakeState = std::map<std::uint64_t, std::string>;
 // Remembers what it executed; Crash() leaves what Flush() had seen.
 class FakeMachine : public StateMachine {
  public:
-  bool Prepare(const consensus::Entry& entry, std::function<void()> ready) override {
+  bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) override {
     CHECK(entry.index == applied_.Next()) << "prepared out of turn";
     if (!cold.contains(entry.index.value)) return true;
     CHECK(!ready_) << "asked again before it was called";
-    ready_ = std::move(ready);
+    ready_ = ready;
     return false;
   }
   std::unique_ptr<Outcome> Apply(const consensus::Entry& entry) override {

@@ -21,6 +21,9 @@ class IdleGroup : public Group {
   void ReleaseAll() override {}
   void Abandon() override {}
   GroupStatus status() const override { return now; }
+  const consensus::Leadership& leadership() const override { return now.leadership; }
+  LogIndex decided() const override { return now.commit; }
+  bool asleep() const override { return now.asleep; }
   const consensus::Membership& membership() const override { return members; }
   std::map<ReplicaId, PeerProgress> progress() const override { return peers; }
   std::optional<ReplicaId> Successor() const override { return successor; }

@@ -9,8 +9,9 @@
 namespace quorate::replica {
 
 bool Proposals::Admit(WaitingProposal& proposal) {
-  if (bytes_ + proposal.command.size() > bytes_max_) return false;
-  bytes_ += proposal.command.size();
+  proposal.bytes = proposal.command.size();
+  if (bytes_ + proposal.bytes > bytes_max_) return false;
+  bytes_ += proposal.bytes;
   waiting_.push_back(std::move(proposal));
   return true;
 }
@@ -39,7 +40,7 @@ std::vector<ProposalId> Proposals::SentThatAre(Which which) const {
 }
 
 void Proposals::Answer(WaitingProposal& proposal, Fate fate) {
-  bytes_ -= proposal.command.size();
+  bytes_ -= proposal.bytes;
   ++failures_;
   ProposeResult result;
   result.fate = fate;
@@ -50,7 +51,7 @@ std::function<void(ProposeResult)> Proposals::Executed(ProposalId id) {
   const auto it = sent_.find(id.value);
   if (it == sent_.end()) return nullptr;
   std::function<void(ProposeResult)> done = std::move(it->second.proposal.done);
-  bytes_ -= it->second.proposal.command.size();
+  bytes_ -= it->second.proposal.bytes;
   sent_.erase(it);
   return done;
 }
@@ -94,6 +95,7 @@ void Proposals::Expire(std::uint64_t now_ns) {
   const auto late = [&](const Sent& sent) { return sent.proposal.deadline_ns <= now_ns; };
   for (const ProposalId id : SentThatAre(late)) Fail(id, Fate::kTimedOut);
   if (sent_.empty()) sent_.clear();  // gives back the room that a burst took, which every walk would cross
+  if (waiting_.empty()) return;
   std::deque<WaitingProposal> kept;
   std::vector<WaitingProposal> unsent;
   for (WaitingProposal& proposal : waiting_) {

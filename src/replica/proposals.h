@@ -33,6 +33,7 @@ struct WaitingProposal {
   std::uint64_t deadline_ns = 0;
   std::function<void(ProposeResult)> done;
   std::unique_ptr<const consensus::Membership> members = nullptr;  // a change of members, instead of a command
+  std::size_t bytes = 0;                                           // as admitted: a stamp may lengthen it
 };
 
 class Proposals {
@@ -46,6 +47,10 @@ class Proposals {
   // copy.
   ProposalId MarkSent(WaitingProposal proposal, ReplicaId leader);
 
+  // A hint: it will be executed soon. The look-ups of many, one right after the other, wait for memory together.
+  [[gnu::always_inline]] void Expect(ProposalId id) const {
+    if (const auto found = sent_.find(id.value); found != sent_.end()) __builtin_prefetch(&found->second.leader);
+  }
   // It was met in the decided stream: who is to be told. Null: already answered as unknown.
   std::function<void(ProposeResult)> Executed(ProposalId id);
   // The receiver was certain that it entered no log: back to waiting, from `command` (kept until then).

@@ -10,8 +10,9 @@ bool Sleep::HasLinksToAQuorum() const {
          }) != 0;
 }
 
-void Sleep::OnTick() {
-  if (after_ticks_ == 0 || ++quiet_ticks_ < after_ticks_) return;
+void Sleep::OnTicks(std::uint64_t ticks) {
+  quiet_ticks_ += ticks;
+  if (after_ticks_ == 0 || quiet_ticks_ < after_ticks_) return;
   quiet_ticks_ = after_ticks_ / 2;  // if not now, then soon
   if (!group_.leadership().leader) trying_ = Trying::kAlone;
   if (group_.leadership().leader != self_) return;

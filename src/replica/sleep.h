@@ -45,7 +45,7 @@ class Sleep {
     if (asleep_ && group_.leadership().leader == from) Rise();
   }
 
-  void OnTick();
+  void OnTicks(std::uint64_t ticks);
   void OnLull(ReplicaId from);
   void OnLinkChanged(ReplicaId peer);  // before the core hears of it
   void OnReady(bool may_quiesce) {

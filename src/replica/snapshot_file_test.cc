@@ -277,7 +277,7 @@ class InstallingMachine final : public StateMachine {
  public:
   explicit InstallingMachine(VirtualLoop& loop) : loop_(loop) {}
   std::unique_ptr<Outcome> Apply(const consensus::Entry&) override { return nullptr; }
-  bool Prepare(const consensus::Entry&, std::function<void()>) override { return true; }
+  bool Prepare(const consensus::Entry&, const std::function<void()>&) override { return true; }
   LogIndex applied() const override { return last; }
   LogIndex flushed() const override { return last; }
   std::shared_ptr<SnapshotSource> OpenSnapshot() override { return nullptr; }

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -61,10 +62,12 @@ class SnapshotSink {
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
+  // A hint: these come soon. What they will touch may be fetched into the processor's cache, all at once.
+  virtual void Expect(std::span<const consensus::Entry>) {}
   // Whether everything that Apply(entry) may read is in memory. If not, it is being loaded (or the machine waits for
   // its engine to catch up), and `ready` is called once, later: then ask again. REQUIRES `entry` to be the one after
   // applied(); once prepared, it stays so until it is applied.
-  virtual bool Prepare(const consensus::Entry& entry, std::function<void()> ready) = 0;
+  virtual bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) = 0;
   // Not ok once Prepare has met an entry that only a newer build can execute: it says no to it for good, and the node
   // must stop.
   virtual Status halted() const { return Status::Ok(); }

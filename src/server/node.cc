@@ -378,6 +378,7 @@ class Node {
     options.core.self = config_.self;
     options.core.initial.voters = config_.initial_voters;
     options.core.seed = random_.Next();
+    options.phase_ns = random_.Below(config_.heartbeat_ns);
     options.core.heartbeat_ticks = config_.heartbeat_ns / options.tick_ns;
     options.core.election_ticks = (config_.election_ns + options.tick_ns - 1) / options.tick_ns;
     options.request_timeout_ns = std::max(options.request_timeout_ns, kRequestNs + 2 * config_.election_ns);

@@ -102,6 +102,7 @@ class KeyIndex {
   ~KeyIndex();
 
   KeyHistory* Find(std::string_view key) const;
+  void ExpectFind(std::string_view key) const { by_key_.prefetch(key); }
   // REQUIRES the key to be absent, and `history` to have a point.
   void Insert(std::unique_ptr<KeyHistory> history);
   void Erase(KeyHistory* history);

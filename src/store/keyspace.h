@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -106,6 +107,8 @@ class Keyspace {
   virtual std::string StopOf(std::string_view key, std::string_view end, std::size_t max_keys,
                              std::uint64_t max_bytes) const = 0;
 
+  // A hint: fetches what puts of these keys will touch into the processor's cache.
+  virtual void ExpectPuts(std::span<const std::string_view> keys) const = 0;
   // Both REQUIRE a transaction of the timeline to be open. `own` is the model's, and stays empty for etcd's.
   virtual void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view own = {}) = 0;
   virtual bool Delete(std::string_view key, std::string_view own = {}) = 0;  // false: there is none

@@ -1,6 +1,7 @@
 #include "store/model_keyspace.h"
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 
@@ -11,6 +12,7 @@ namespace quorate::store {
 namespace {
 
 constexpr std::uint64_t kAnsweredBytes = 80;  // a key in an answer, besides its texts
+constexpr std::size_t kExpectedAtOnce = 32;
 
 std::string CompactRevisionKey(Model model) {
   std::string key(kCompactRevisionKey);
@@ -132,6 +134,24 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   }
   transaction.events.push_back(EventOf(*std::move(record)));
   timeline().buffer.AddRecord(key, std::move(encoded));
+}
+
+// A put follows four pointers, each to memory that is seldom in the cache. Taken step by step for many keys, they are
+// waited for together.
+void ModelKeyspace::ExpectPuts(std::span<const std::string_view> keys) const {
+  std::array<const KeyHistory*, kExpectedAtOnce> histories{};
+  for (; !keys.empty(); keys = keys.subspan(std::min(keys.size(), histories.size()))) {
+    const auto some = keys.first(std::min(keys.size(), histories.size()));
+    for (const std::string_view key : some) parts_.index.ExpectFind(key);
+    std::size_t count = 0;
+    for (const std::string_view key : some) {
+      if (const KeyHistory* history = parts_.index.Find(key)) histories.at(count++) = history;
+    }
+    for (const KeyHistory* history : std::span(histories).first(count)) {
+      history->ExpectAppend();
+      timeline().cache.ExpectPut(*history);
+    }
+  }
 }
 
 void ModelKeyspace::Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view own) {

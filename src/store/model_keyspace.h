@@ -38,6 +38,7 @@ class ModelKeyspace final : public Keyspace {
   std::string StopOf(std::string_view key, std::string_view end, std::size_t max_keys,
                      std::uint64_t max_bytes) const override;
 
+  void ExpectPuts(std::span<const std::string_view> keys) const override;
   void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view own) override;
   bool Delete(std::string_view key, std::string_view own) override;
   void Compact(Revision at) override;

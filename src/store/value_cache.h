@@ -32,6 +32,8 @@ class ValueCache {
     return slots_[history.slot].Unpacked();
   }
   void Put(KeyHistory* history, Bytes record);
+  // Unless it is inlined, g++ drops a function that only fetches ahead.
+  [[gnu::always_inline]] void ExpectPut(const KeyHistory& history) const { slots_[history.slot].ExpectRelease(); }
   void Remove(KeyHistory* history);
   void set_capacity_bytes(std::uint64_t bytes);
   std::uint64_t bytes() const { return bytes_; }

@@ -50,7 +50,7 @@ enum Step : std::uint8_t {
 class Credulous final : public replica::StateMachine {
  public:
   explicit Credulous(replica::VirtualLoop& loop) : loop_(loop) {}
-  bool Prepare(const consensus::Entry&, std::function<void()>) override { return true; }
+  bool Prepare(const consensus::Entry&, const std::function<void()>&) override { return true; }
   std::unique_ptr<replica::Outcome> Apply(const consensus::Entry& entry) override {
     applied_ = entry.index;
     return std::make_unique<replica::Outcome>();

@@ -160,6 +160,10 @@ void DecodeBody(BodyReader* in, PutRequest* put) {
   put->value = in->GetShared();
   put->lease = in->GetSigned();
 }
+std::string_view KeyOfPutBody(Reader* in) {
+  in->Get8();  // its flags
+  return in->GetBytes();
+}
 void DecodeBody(BodyReader* in, DeleteRangeRequest* erase) {
   erase->prev_kv = GetFlags(in, kFlagPrevKv) != 0;
   erase->key = in->GetBytes();

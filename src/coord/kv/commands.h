@@ -9,6 +9,7 @@
 #include "coord/kv/types.h"
 
 namespace quorate {
+class Reader;
 class Writer;
 }
 namespace quorate::store {
@@ -39,6 +40,7 @@ void EncodeBody(const TxnRequest& txn, Writer* out);
 void DecodeBody(BodyReader* in, PutRequest* put);
 void DecodeBody(BodyReader* in, DeleteRangeRequest* erase);
 void DecodeBody(BodyReader* in, TxnRequest* txn);
+std::string_view KeyOfPutBody(Reader* in);
 
 void AddTouches(const PutRequest& put, Touches* touches);
 void AddTouches(const DeleteRangeRequest& erase, Touches* touches);

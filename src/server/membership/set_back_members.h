@@ -30,7 +30,7 @@ class SetBackMembers {
  private:
   std::vector<coord::MemberInfo> Find() const;
   std::string Describe(const coord::MemberInfo& member) const;
-  bool HasLeader() const { return group_.status().leadership.leader.has_value(); }
+  bool HasLeader() const { return group_.leadership().leader.has_value(); }
 
   const env::PeerMemory& memory_;
   coord::Machine& machine_;

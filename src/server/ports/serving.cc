@@ -85,7 +85,7 @@ void Serving::Announce() const {
 void Serving::Look(std::uint64_t now) {
   reactors_->Look(now);
   pulse_->Look(now);
-  leaders_.See(member_->host.group().status().leadership.leader.value_or(ReplicaId()));
+  leaders_.See(member_->host.group().leadership().leader.value_or(ReplicaId()));
   peer_times_.Look(now, member_->transport);
   entrances_->Tick();
 }
