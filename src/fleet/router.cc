@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "replica/peer_message.h"
+
 namespace quorate::fleet {
 namespace {
 
@@ -27,11 +29,12 @@ Writer Router::Frame(Channel channel, std::size_t body_bytes) {
   return frame;
 }
 
-// Beats are counted, not time: a node that was itself held up blames nobody.
+// Beats are counted, not time: a node that was itself held up blames nobody. Who talks with this node in group 1
+// hears from it there.
 void Router::Beat() {
   for (auto& [seat, peer] : peers_) {
     if (!peer.link) continue;
-    Send(peer.node, Frame(Channel::kHeartbeat));
+    if (!std::exchange(peer.talks, false)) Send(peer.node, Frame(Channel::kHeartbeat));
     if (++peer.beats_missed != silent_after_) continue;
     for (const auto& [channel, listener] : listeners_) listener->OnSilent(peer.node);
   }
@@ -66,7 +69,8 @@ void Router::OnLinkRefused(ReplicaId peer) {
 }
 
 void Router::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
-  PeerOf(peer).beats_missed = 0;
+  Peer& from = PeerOf(peer);
+  from.beats_missed = 0;
   const std::string_view bytes = frame.view();
   if (bytes.size() >= kHeadBytes && bytes[0] == kChannelMark) {
     const auto channel = static_cast<Channel>(bytes[1]);
@@ -74,6 +78,7 @@ void Router::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
     const auto found = listeners_.find(channel);
     if (found != listeners_.end()) return found->second->OnFrame(peer, frame.SliceOf(bytes.substr(kHeadBytes)));
   }
+  if (replica::GroupOfPeerMessage(bytes) == coord::kFleetGroup) from.talks = true;
   first_group_->OnFrame(peer, link, std::move(frame));  // which counts what it cannot use
 }
 

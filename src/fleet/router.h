@@ -44,6 +44,7 @@ class Router final : public env::TransportListener {
     Incarnation incarnation = {};
     bool refused = false;
     std::uint64_t beats_missed = 0;
+    bool talks = false;  // in group 1, since the last beat
   };
 
   // A node is silent when this one has beaten `silent_after` times without hearing it.

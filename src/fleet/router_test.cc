@@ -1,0 +1,54 @@
+#include "fleet/router.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "replica/idle_group_testing.h"
+#include "replica/peer_message.h"
+
+namespace quorate::fleet {
+namespace {
+
+class RouterTest : public ::testing::Test, public env::Transport {
+ protected:
+  static constexpr ReplicaId kTalker{2}, kOther{3};
+
+  RouterTest() {
+    router_.Start(first_group_);
+    for (const ReplicaId node : {kTalker, kOther}) router_.OnLinkUp(node, LinkId(node.value), Incarnation(1));
+  }
+  void Start(env::TransportListener*) override {}
+  void Send(ReplicaId peer, Bytes) override { beaten_.push_back(peer); }
+
+  std::vector<ReplicaId> Beat() {
+    router_.Beat();
+    return std::exchange(beaten_, {});
+  }
+  void Hear(ReplicaId node, GroupId group) {
+    router_.OnFrame(node, LinkId(node.value), replica::EncodePeerMessage(group, replica::Rouse{}));
+  }
+
+  replica::IdleGroup first_group_;
+  Router router_{*this, 3};
+  std::vector<ReplicaId> beaten_;
+};
+
+TEST_F(RouterTest, WhoTalksInTheFirstGroupGetsNoBeatForAsLong) {
+  Hear(kTalker, coord::kFleetGroup);
+  Hear(kOther, GroupId());  // vitals, which nobody answers
+  EXPECT_EQ(Beat(), std::vector{kOther});
+  EXPECT_EQ(Beat(), (std::vector{kTalker, kOther}));
+}
+
+TEST_F(RouterTest, SilenceIsCountedAlsoForWhoTalked) {
+  Hear(kTalker, coord::kFleetGroup);
+  Beat();
+  Beat();
+  EXPECT_TRUE(router_.Hears(kTalker));
+  Beat();
+  EXPECT_FALSE(router_.Hears(kTalker));
+}
+
+}  // namespace
+}  // namespace quorate::fleet
