@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Programs that ask DNS (tools/install-packages dns; with --slow also resolvers). Each knows of no server but the one under test."""
+import pathlib
 import socket
 import subprocess
 
@@ -96,7 +97,7 @@ def behind(command, configuration):
         file = servers.directory / "resolver.conf"
         file.write_text(configuration % {"own": port, "quorate": port_of(server.dns)})
         (servers.directory / "hints").write_text(". 3600 NS root.\nroot. 3600 A 127.0.0.1\n")
-        with running([PROGRAMS / command[0], *command[1:], file], servers.directory / "resolver.log"):
+        with running([*command, file], servers.directory / "resolver.log"):
             gives("NOERROR", [], "pg.service.consul", "AAAA")
             gives("NOERROR", ["10.0.0.9"], "Primary.pg.service.dc1.consul")
             gives("NOERROR", ["1 1 5432 db.node.dc1.consul."], "_pg._tcp.service.consul", "SRV")
@@ -108,7 +109,7 @@ def behind(command, configuration):
 
 
 def behind_dnsmasq():
-    behind(["dnsmasq", "--no-daemon", "--log-facility=-", "-C"], """
+    behind([PROGRAMS / "dnsmasq", "--no-daemon", "--log-facility=-", "-C"], """
         port=%(own)d
         listen-address=127.0.0.1
         bind-interfaces
@@ -120,7 +121,7 @@ def behind_dnsmasq():
 
 def behind_unbound():
     """At its strictest: it asks label by label, in mixed case, and gives up at the first NXDOMAIN."""
-    behind(["unbound", "-d", "-c"], """
+    behind([PROGRAMS / "unbound", "-d", "-c"], """
         server:
             interface: 127.0.0.1@%(own)d
             outgoing-interface: 127.0.0.1
@@ -144,7 +145,7 @@ def behind_unbound():
 
 
 def behind_bind():
-    behind(["named", "-g", "-4", "-n", "1", "-c"], """
+    behind([PROGRAMS / "named", "-g", "-4", "-n", "1", "-c"], """
         options {
             port %(quorate)d; listen-on port %(own)d { 127.0.0.1; }; query-source address 127.0.0.1;
             pid-file none; session-keyfile none; dnssec-validation no; max-records-per-type 0;
@@ -155,6 +156,32 @@ def behind_bind():
     """)
 
 
+def behind_systemd_resolved():
+    """It takes no file by name: a /run of its own holds that, and keeps it from the host's bus. As root it would want its own user."""
+    alone = ["unshare", "--map-user=1", "--map-group=1", "--mount", "--keep-caps", "sh", "-ec"]
+    if subprocess.run([*alone, "mount -t tmpfs none /run"], capture_output=True).returncode:
+        return print("skip  behind_systemd_resolved: this user gets no namespaces")
+    if len(pathlib.Path("/proc/net/route").read_text().splitlines()) == 1:
+        return print("skip  behind_systemd_resolved: on a host without a network it asks nobody, not even on loopback")
+    behind([*alone, f"""
+        mount -t tmpfs none /run
+        mkdir -p /run/systemd/resolve /run/systemd/resolved.conf.d
+        cp "$0" /run/systemd/resolved.conf.d/zz.conf
+        LD_LIBRARY_PATH=$(echo {PROGRAMS}/../lib/*/systemd) exec {PROGRAMS}/../../lib/systemd/systemd-resolved
+    """], """
+        [Resolve]
+        DNS=
+        DNS=127.0.0.1:%(quorate)d
+        FallbackDNS=
+        Domains=~consul
+        DNSSEC=false
+        LLMNR=no
+        MulticastDNS=no
+        DNSStubListener=no
+        DNSStubListenerExtra=127.0.0.1:%(own)d
+    """)
+
+
 if __name__ == "__main__":
     run([dig_and_kdig, haproxy_follows_srv_records],
-        slow=[haproxys_part_of_300_instances_does_not_flap, behind_dnsmasq, behind_unbound, behind_bind])
+        slow=[haproxys_part_of_300_instances_does_not_flap, behind_dnsmasq, behind_unbound, behind_bind, behind_systemd_resolved])
