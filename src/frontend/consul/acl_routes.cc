@@ -157,6 +157,23 @@ Status ResolveGrants(const Store& store, Grants* grants) {
   return ResolveLinks<Policy>(store, &grants->policies);
 }
 
+// Newer clients give identities as templates.
+Status AddTemplated(const Call& call, Value json, Grants* grants) {
+  for (const Value& one : json["TemplatedPolicies"].Items()) {
+    const std::string kind = one["TemplateName"].Text(), name = one["TemplateVariables"]["Name"].Text();
+    const Texts datacenters = one["Datacenters"].List();
+    if (kind == "builtin/service") {
+      grants->services.push_back({name, datacenters});
+    } else if (kind == "builtin/node") {
+      const std::string& own = call.options().datacenter;
+      if (datacenters.empty() || std::ranges::count(datacenters, own) != 0) grants->nodes.push_back({name, {own}});
+    } else {
+      return NotHere("the templates are builtin/service and builtin/node: write a policy");
+    }
+  }
+  return {};
+}
+
 // Against what was looked at, so that an update cannot bring back what was deleted meanwhile.
 template <class Record>
 Status SaveAcl(Call& call, Record record) {
@@ -200,6 +217,7 @@ Status PutPolicy(Call& call) {
 Status PutRole(Call& call) {
   Input in(call.request.body);
   Role role = ParseRole(in.root());
+  RETURN_IF_ERROR(AddTemplated(call, in.root(), &role.grants));
   RETURN_IF_ERROR(in.status("Bad request: Role decoding failed: "));
   RETURN_IF_ERROR(Identify(call, &role));
   RETURN_IF_ERROR(ResolveGrants(call.store(), &role.grants));
@@ -268,6 +286,7 @@ Status CloneToken(Call& call, const std::string& description) {
 Status PutToken(Call& call) {
   Input in(call.request.BodyOrEmptyObject());
   Token token = ParseToken(in.root());
+  RETURN_IF_ERROR(AddTemplated(call, in.root(), &token.grants));
   const std::uint64_t life_ns = in["ExpirationTTL"].Duration();
   if (in["ExpirationTTL"].raw().find('-') < 2) return Error("Token Expiration TTL should be > 0");
   RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));

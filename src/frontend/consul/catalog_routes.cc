@@ -110,6 +110,11 @@ Pairs WantedMeta(const Request& request) {
   return wanted;
 }
 
+// Newer clients ask so for what another cluster has exported to this one, which is nothing.
+bool IsOfPeer(const Request& request) {
+  return !request["peer"].empty();
+}
+
 Texts WithNodesIfAsked(const Request& request, std::string topic) {
   Texts topics{std::move(topic)};
   if (request.Has("node-meta")) topics.push_back(TopicOf(About::kNodes));
@@ -122,7 +127,7 @@ Status AnswerList(Call& call, const Texts& topics, Shower show, const std::funct
   const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), show);
   if (!filter.ok() || call.Blocks(topics)) return filter.status();
   const Pairs meta = WantedMeta(call.request);
-  std::vector<Instance> items = gather();
+  std::vector<Instance> items = IsOfPeer(call.request) ? std::vector<Instance>() : gather();
   std::erase_if(items, [&](const Instance& item) {
     return item.node == nullptr || !HasAll(item.node->meta, meta) || !filter->Passes(item, show);
   });
@@ -192,6 +197,7 @@ Status ListChecksInState(Call& call) {
 Status ListServiceNames(Call& call) {
   const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), ShowFlat);
   if (!filter.ok() || call.Blocks(WithNodesIfAsked(call.request, TopicOf(About::kServices)))) return filter.status();
+  if (IsOfPeer(call.request)) return call.Json("{}");
   const Pairs meta = WantedMeta(call.request);
   std::map<std::string_view, std::set<std::string_view>> tags_by_name;
   for (const Service& service : call.store().All<Service>()) {
@@ -216,7 +222,7 @@ Status ShowNodeWithServices(Call& call, bool as_list) {
   Texts topics{TopicOf(About::kNode, node == nullptr ? name : node->name)};
   if (IsUuid(name)) topics.push_back(TopicOf(About::kNodes));
   if (!filter.ok() || call.Blocks(topics)) return filter.status();
-  if (node == nullptr || !call.rights().Reads(Resource::kNode, node->name))
+  if (node == nullptr || IsOfPeer(call.request) || !call.rights().Reads(Resource::kNode, node->name))
     return call.Json(as_list ? R"({"Node":null,"Services":null})" : "null");
   Output out;
   Show(out.Object().Key("Node"), *node);

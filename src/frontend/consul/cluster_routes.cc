@@ -145,7 +145,9 @@ Status SetAgentToken(Call& call) {
     call.api.authority().SetDefaultToken(std::move(secret));
     return call.Send(200);
   }
-  for (const std::string name : {"agent", "agent_master", "replication"}) {
+  if (kind == "dns") return NotHere("the token of DNS is in --dns token_file");
+  for (const std::string name :
+       {"agent", "agent_master", "agent_recovery", "replication", "config_file_service_registration"}) {
     if (kind == name || kind == "acl_" + name + "_token") return call.Send(200);
   }
   return Status::NotFound("Token " + Quote(kind) + " is unknown");
@@ -187,7 +189,7 @@ Status ShowRaft(Call& call) {
     out.Object().Text("ID", NodeIdOf(member.name)).Text("Node", member.name).Text("Address", AddressOf(member));
     out.Flag("Leader", member.id == view.leader).Text("ProtocolVersion", "3").Flag("Voter", member.voter).End();
   }
-  return call.Json(out.End().Number("Index", view.index));
+  return call.Json(out.End().Number("Index", 0));
 }
 
 Status RemovePeer(Call& call) {
@@ -266,9 +268,10 @@ Routes ClusterRoutes() {
   };
   for (const char* path : {"/v1/agent/connect/", "/v1/connect/", "/v1/config", "/v1/config/", "/v1/discovery-chain/",
                            "/v1/catalog/gateway-services/", "/v1/agent/leave", "/v1/agent/monitor", "/v1/agent/host",
-                           "/v1/operator/keyring", "/v1/operator/autopilot/configuration", "/v1/acl/"}) {
-    routes.push_back({"", path, Absent, kAnybody});
+                           "/v1/operator/keyring", "/v1/operator/autopilot/configuration"}) {
+    routes.push_back({"", path, Absent, Route::kLocal});
   }
+  routes.push_back({"", "/v1/acl/", Absent, Route::kLocal | Route::kOfAcls});
   return routes;
 }
 

@@ -18,7 +18,7 @@ struct Expression {
   bool negated = false;
   std::vector<Expression> parts = {};  // of the last two
   Texts selector = {};
-  bool of_field = false;  // and not of a map's key: where it is not shown, it is empty
+  bool holds_unshown = false;  // a field that is left out is empty, zero or false; a map's missing key equals nothing
   std::string value = {};
   std::optional<Pattern> pattern = {};
 };
@@ -29,17 +29,26 @@ using Is = Expression::Is;
 constexpr int kFilterDepthMax = 32;
 constexpr int kComparisonsMax = 256;
 
-std::optional<Value> MemberOf(Value object, std::string_view name) {
-  for (const auto& [key, value] : object.Members()) {
-    if (key == name) return value;
-  }
-  return std::nullopt;
-}
-
 std::string Dotted(std::span<const std::string> selector) {
   std::string text;
   for (const std::string& part : selector) text.append(text.empty() ? "" : ".").append(part);
   return text;
+}
+
+bool Compares(const Expression& one, Value with) {
+  const bool text = with.kind() == json::Kind::kString;
+  switch (one.is) {
+    case Is::kEqual:
+      return text ? with.Text() == one.value : with.raw() == one.value;
+    case Is::kEmpty:
+      return !with || with.raw().size() == 2;
+    case Is::kMatch:
+      return one.pattern->Finds(with.Text());
+    default:
+      if (text) return with.Text().find(one.value) != std::string::npos;
+      return with.kind() == json::Kind::kArray ? std::ranges::count(with.List(), one.value) != 0
+                                               : with.Member(one.value).has_value();
+  }
 }
 
 class FilterParser {
@@ -108,11 +117,12 @@ class FilterParser {
 
   void Validate(Expression* one) {
     Value at = specimen_;
+    bool of_field = false;
     for (std::size_t depth = 0; depth < one->selector.size(); ++depth) {
       if (at.kind() == json::Kind::kArray) at = at.Items().front();
-      std::optional<Value> inner = MemberOf(at, one->selector[depth]);
-      one->of_field = inner.has_value();
-      if (!inner) inner = MemberOf(at, "*");
+      std::optional<Value> inner = at.Member(one->selector[depth]);
+      of_field = inner.has_value();
+      if (!inner) inner = at.Member("*");
       if (!inner)
         return in_.Fail("Selector " + json::Quoted(Dotted(std::span(one->selector).first(depth + 1))) +
                         " is not valid");
@@ -126,6 +136,7 @@ class FilterParser {
     }
     if (!text && !many && !Coerce(at.kind(), &one->value))
       return in_.Fail("Failed to coerce value " + json::Quoted(one->value) + of);
+    one->holds_unshown = one->is == Is::kEmpty || (one->is == Is::kEqual && of_field && Compares(*one, at));
     if (one->is == Is::kMatch && !one->pattern.emplace(one->value).fault().empty()) {
       in_.Fail("Failed to compile regular expression " + json::Quoted(one->value) + ": " + one->pattern->fault());
     }
@@ -143,29 +154,13 @@ class FilterParser {
   int operands_ = 0;
 };
 
-bool Compares(const Expression& one, Value with) {
-  const bool text = with.kind() == json::Kind::kString;
-  switch (one.is) {
-    case Is::kEqual:
-      return text ? with.Text() == one.value : with.raw() == one.value;
-    case Is::kEmpty:
-      return !with || with.raw().size() == 2;
-    case Is::kMatch:
-      return one.pattern->Finds(with.Text());
-    default:
-      if (text) return with.Text().find(one.value) != std::string::npos;
-      return with.kind() == json::Kind::kArray ? std::ranges::count(with.List(), one.value) != 0
-                                               : MemberOf(with, one.value).has_value();
-  }
-}
-
 // Of a list on the way, any item will do.
 bool HoldsBelow(const Expression& one, Value at, std::size_t depth) {
   if (depth == one.selector.size()) return Compares(one, at) != one.negated;
   if (at.kind() == json::Kind::kArray)
     return std::ranges::any_of(at.Items(), [&](Value item) { return HoldsBelow(one, item, depth); });
-  if (const std::optional<Value> inner = MemberOf(at, one.selector[depth])) return HoldsBelow(one, *inner, depth + 1);
-  return (one.is == Is::kEmpty || (one.is == Is::kEqual && one.of_field && one.value.empty())) != one.negated;
+  if (const std::optional<Value> inner = at.Member(one.selector[depth])) return HoldsBelow(one, *inner, depth + 1);
+  return one.holds_unshown != one.negated;
 }
 
 bool HoldsFor(const Expression& one, Value item) {

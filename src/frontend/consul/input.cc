@@ -11,6 +11,8 @@
 namespace quorate::frontend::consul {
 namespace {
 
+constexpr std::string_view kEmptyValues[] = {"null", "\"\"", "false", "0", "[]", "{}"};
+
 bool IsCalled(std::string_view quoted, const char* name) {
   for (const unsigned char letter : quoted.substr(1, quoted.size() - 2)) {
     if (letter == '_') continue;
@@ -75,6 +77,18 @@ Value Value::operator[](const char* name) const {
   return found;
 }
 
+std::optional<Value> Value::Member(std::string_view name) const {
+  if (kind() != json::Kind::kObject) return std::nullopt;
+  const json::Document& document = input_->document_;
+  for (const std::uint32_t at : Children()) {
+    const std::string_view quoted = document.TextOf(document.nodes[at]);
+    const bool plain = quoted.find('\\') == quoted.npos;
+    if (plain ? quoted.substr(1, quoted.size() - 2) == name : json::Unescape(quoted) == name)
+      return Value(input_, &document.nodes[at + 1], name_);
+  }
+  return std::nullopt;
+}
+
 void Value::NoOthers(std::initializer_list<const char*> passed_over) const {
   if (kind() != json::Kind::kObject) return;
   for (const char* name : passed_over) (*this)[name];
@@ -82,7 +96,7 @@ void Value::NoOthers(std::initializer_list<const char*> passed_over) const {
   for (const std::uint32_t at : Children()) {
     // Newer clients send the fields of newer servers, empty.
     const std::string_view value = document.TextOf(document.nodes[at + 1]);
-    if (input_->asked_[at] || value == "null" || value == "\"\"" || value == "false" || value == "0") continue;
+    if (input_->asked_[at] || std::ranges::count(kEmptyValues, value) != 0) continue;
     return Fail("json: unknown field " + std::string(document.TextOf(document.nodes[at])));
   }
 }

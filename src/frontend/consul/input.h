@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -28,6 +29,7 @@ class Value {
   std::string_view raw() const;
 
   Value operator[](const char* name) const;
+  std::optional<Value> Member(std::string_view name) const;  // spelt just so
   std::vector<Value> Items() const;
   std::vector<std::pair<std::string, Value>> Members() const;  // sorted by name, each once
 

@@ -9,6 +9,7 @@ namespace {
 
 constexpr std::size_t kMetaPairsMax = 64, kMetaKeyBytesMax = 128, kMetaValueBytesMax = 512;
 constexpr std::int64_t kWeightMax = 65'535;
+constexpr char kServerNameField[] = ":server-name";
 
 template <class Record>
 Record WithIndexes(Value json, Record record) {
@@ -52,6 +53,9 @@ Definition ParseDefinition(Value json) {
     }
     for (std::string& value : values.List()) how.header.push_back({name, std::move(value)});
   }
+  if (std::string name = ParseName(json["TLSServerName"]);
+      !name.empty() && (how.grpc_tls || Lower(how.http).starts_with("https:")))
+    how.header.push_back({kServerNameField, std::move(name)});
   return how;
 }
 
@@ -67,6 +71,12 @@ Status CheckDefinition(const Definition& how) {
   return how.output_max < 0 ? invalid("MaxOutputMaxSize must be positive") : Status();
 }
 
+void RefuseTenants(Value json) {
+  for (const char* field : {"Namespace", "Partition"}) {
+    if (!IsDefaultTenant(json[field].Text())) json.Fail(std::string("quorate has only the default ") + field);
+  }
+}
+
 Check ParseFlatCheck(Value json) {
   Check check{.id = ParseName(json["ID"]),
               .name = ParseName(json["Name"]),
@@ -77,6 +87,7 @@ Check ParseFlatCheck(Value json) {
               .hidden = true};
   if (std::string id = ParseName(json["CheckID"]); check.id.empty()) check.id = std::move(id);
   check.type = TypeOf(check.definition);
+  RefuseTenants(json);
   json.NoOthers({"Token", "Shell", "FailuresBeforeWarning", "DisableRedirects"});
   return check;
 }
@@ -181,9 +192,14 @@ Service ParseService(Value json) {
 
 // Connect.Native asks for no proxy: such a service is found like any other, and is refused when it wants certificates.
 void RefuseMesh(Value service) {
-  if (!service["Kind"].Text().empty() || service["Connect"]["SidecarService"]) {
+  const std::string kind = service["Kind"].Text();
+  if ((!kind.empty() && kind != "typical") || service["Connect"]["SidecarService"]) {
     service.Fail("quorate has no service mesh: leave Kind and Connect out");
   }
+}
+
+bool IsDefaultTenant(std::string_view name) {
+  return name.empty() || name == "default";
 }
 
 Check ParseCheck(Value json) {
@@ -244,7 +260,8 @@ Result<Registration> ParseAgentService(std::string_view body) {
   if (Pack(checks[0]).bytes == Pack(Check{.hidden = true}).bytes) checks.clear();
   for (const Value& check : ChecksIn(in.root())) checks.push_back(ParseFlatCheck(check));
   RefuseMesh(in.root());
-  in.root().NoOthers({"Token", "Proxy"});
+  RefuseTenants(in.root());
+  in.root().NoOthers({"Token", "Proxy", "Locality"});
   RETURN_IF_ERROR(in.status());
   RETURN_IF_ERROR(CheckAgentService(service));
   TagOwnAddress(&service);
@@ -271,6 +288,17 @@ Result<Check> ParseAgentCheck(std::string_view body) {
   if (!IsStatus(check.status)) return BadRequest("Bad check status");
   RETURN_IF_ERROR(CheckDefinition(check.definition));
   return check;
+}
+
+Pairs HeaderOf(const Definition& definition) {
+  Pairs header = definition.header;
+  std::erase_if(header, [](const Pair& field) { return field.name == kServerNameField; });
+  return header;
+}
+
+std::string ServerNameOf(const Definition& definition) {
+  const auto found = std::ranges::find(definition.header, kServerNameField, &Pair::name);
+  return found == definition.header.end() ? "" : found->value;
 }
 
 std::string FaultOfMeta(const Pairs& meta) {

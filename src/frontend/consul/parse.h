@@ -13,6 +13,7 @@ namespace quorate::frontend::consul {
 std::string ParseName(Value json);
 std::vector<Value> ChecksIn(Value registration);
 void RefuseMesh(Value service);
+bool IsDefaultTenant(std::string_view name);  // of a namespace or a partition: newer clients may name the only one
 
 Entry ParseEntry(Value json);
 Session ParseSession(Value json);  // no defaults
@@ -38,6 +39,11 @@ Result<Check> ParseAgentCheck(std::string_view body);
 // As the catalogue takes them: defaults filled in, and checked.
 Status CompleteNode(const Options& options, Node* node);
 Status CompleteService(Service* service);
+
+// A definition keeps its TLSServerName among its headers, under a name that none can have: every version stores that
+// alike. These two part them again.
+Pairs HeaderOf(const Definition& definition);
+std::string ServerNameOf(const Definition& definition);
 
 // Empty, or what is wrong in Consul's words.
 std::string FaultOfMeta(const Pairs& meta);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "frontend/consul/parse.h"
 #include "frontend/consul/texts.h"
 #include "frontend/etcd/http/query.h"
 #include "frontend/json/scanner.h"
@@ -12,6 +13,12 @@ namespace {
 constexpr std::uint64_t kWaitNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kWaitMaxNs = 600 * kNsPerSecond;
 constexpr std::size_t kParametersMax = 256;
+
+// Who means another must not be given this one's data.
+Status CheckTenant(const char* where, std::string_view name, const char* kinds) {
+  if (IsDefaultTenant(name)) return {};
+  return BadRequest(std::string("Bad request: Invalid ") + where + " - " + kinds + " are a Consul Enterprise feature");
+}
 
 }  // namespace
 
@@ -35,8 +42,10 @@ Status Request::Read(std::string_view query, const net::HttpHeaders& headers) {
     token = Trim(header("authorization").substr(kBearer.size()));
   node = header(kNodeHeader).substr(0, kNameBytesMax);
   wants_text = header("accept").starts_with("text/plain") || (*this)["format"] == "text";
-  if (!(*this)["ns"].empty())
-    return BadRequest("Bad request: Invalid query parameter: \"ns\" - Namespaces are a Consul Enterprise feature");
+  RETURN_IF_ERROR(CheckTenant("query parameter: \"ns\"", (*this)["ns"], "Namespaces"));
+  RETURN_IF_ERROR(CheckTenant("query parameter: \"partition\"", (*this)["partition"], "Partitions"));
+  RETURN_IF_ERROR(CheckTenant("header: \"X-Consul-Namespace\"", header("x-consul-namespace"), "Namespaces"));
+  RETURN_IF_ERROR(CheckTenant("header: \"X-Consul-Partition\"", header("x-consul-partition"), "Partitions"));
   RETURN_IF_ERROR(ReadConsistency());
   return ReadWait();
 }

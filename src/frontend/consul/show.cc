@@ -1,11 +1,10 @@
 #include "frontend/consul/show.h"
 
+#include "frontend/consul/parse.h"
 #include "frontend/consul/texts.h"
 
 namespace quorate::frontend::consul {
 namespace {
-
-constexpr std::string_view kNoProxy = R"({"MeshGateway":{},"Expose":{}})";
 
 std::string_view JsonOf(NoTags none) {
   return none == NoTags::kNull ? "null" : "[]";
@@ -21,6 +20,14 @@ void ShowTagged(Output& out, Output::Name name, const Service& service) {
 
 Output& ShowWeights(Output& out, Output::Name name, const Service& service) {
   return out.Object(name).Signed("Passing", service.weight_passing).Signed("Warning", service.weight_warning).End();
+}
+
+// No service is of the mesh, but filters ask in order to leave those out.
+Output& ShowNoMesh(Output& out, const Service& service, Output::Name proxy, Output::Name connect) {
+  if (&service != Specimen().service) return out.Raw(proxy, R"({"MeshGateway":{},"Expose":{}})").Raw(connect, "{}");
+  out.Object(proxy).Text("DestinationServiceName", "").Text("DestinationServiceID", "").Text("LocalServiceAddress", "");
+  out.Number("LocalServicePort", 0).Raw("Upstreams", R"([{"DestinationName":""}])").End();
+  return out.Object(connect).Flag("Native", false).End();
 }
 
 Output& BeginNode(Output& out, const Node& node) {
@@ -42,13 +49,15 @@ void ShowDefinition(Output& out, const Definition& how) {
   if (how.deregister_after_ns != 0) out.Text("DeregisterCriticalServiceAfter", DurationText(how.deregister_after_ns));
   out.TextIfAny("HTTP", how.http);
   if (how.tls_skip_verify) out.Flag("TLSSkipVerify", true);
-  for (std::size_t at = 0; at < how.header.size(); ++at) {
-    const Pair& field = how.header[at];
-    if (at == 0 || how.header[at - 1].name != field.name)
+  out.TextIfAny("TLSServerName", ServerNameOf(how));
+  const Pairs header = HeaderOf(how);
+  for (std::size_t at = 0; at < header.size(); ++at) {
+    const Pair& field = header[at];
+    if (at == 0 || header[at - 1].name != field.name)
       (at == 0 ? out.Object("Header") : out.End()).Key(field.name).Array();
     out.Text({}, field.value);
   }
-  if (!how.header.empty()) out.End().End();
+  if (!header.empty()) out.End().End();
   out.TextIfAny("Method", how.method).TextIfAny("Body", how.body).TextIfAny("TCP", how.tcp).TextIfAny("GRPC", how.grpc);
   if (how.grpc_tls) out.Flag("GRPCUseTLS", true);
   out.TextIfAny("AliasNode", how.alias_node).TextIfAny("AliasService", how.alias_service);
@@ -92,7 +101,7 @@ void Show(Output& out, const Service& service, NoTags none) {
   ShowTagged(out, "TaggedAddresses", service);
   out.Map("Meta", service.meta).Signed("Port", service.port);
   ShowWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
-  out.Raw("Proxy", kNoProxy).Raw("Connect", "{}").Indexes(service).End();
+  ShowNoMesh(out, service, "Proxy", "Connect").Indexes(service).End();
 }
 
 void Show(Output& out, const Check& check, NoTags none) {
@@ -120,13 +129,14 @@ void ShowFlat(Output& out, const Instance& instance) {
   ShowTagged(out.Text("ServiceAddress", service.address), "ServiceTaggedAddresses", service);
   ShowWeights(out, "ServiceWeights", service).Map("ServiceMeta", service.meta, "{}");
   out.Signed("ServicePort", service.port).Flag("ServiceEnableTagOverride", service.tag_override);
-  out.Raw("ServiceProxy", kNoProxy).Raw("ServiceConnect", "{}").Indexes(service).End();
+  ShowNoMesh(out, service, "ServiceProxy", "ServiceConnect").Indexes(service).End();
 }
 
 void ShowLocal(Output& out, const Service& service, std::string_view hash) {
   BeginService(out, service).List("Tags", service.tags).Map("Meta", service.meta, "{}");
   ShowTagged(out.Signed("Port", service.port).Text("Address", service.address), "TaggedAddresses", service);
   ShowWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
+  if (&service == Specimen().service) ShowNoMesh(out, service, "Proxy", "Connect");
   out.TextIfAny("ContentHash", hash).End();
 }
 

@@ -7,6 +7,7 @@
 #include "base/quantities.h"
 #include "env/posix/tcp_dial.h"
 #include "env/scoped_timer.h"
+#include "frontend/consul/parse.h"
 #include "frontend/json/utf8.h"
 #include "net/http_client.h"
 #include "server/consul/checks/grpc_health.h"
@@ -73,7 +74,8 @@ class Prober::Run final : public Probe {
     target_ = *std::move(target);
     if (!target_.tls) return Status::Ok();
     const auto tls = prober_.Tls(definition.tls_skip_verify, target_.protocol == Target::Protocol::kGrpc);
-    if (tls.ok()) tls_ = std::make_shared<TlsOfName>(*tls, target_.where.host);
+    const std::string name = frontend::consul::ServerNameOf(definition);
+    if (tls.ok()) tls_ = std::make_shared<TlsOfName>(*tls, name.empty() ? target_.where.host : name);
     return tls.status();
   }
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/base64.h"
+#include "frontend/consul/parse.h"
 #include "frontend/consul/texts.h"
 #include "net/grpc.h"
 #include "net/header_fields.h"
@@ -34,7 +35,8 @@ Result<Target> HttpTarget(const coord::consul::Definition& definition) {
   const std::string rest = url.substr(scheme.size() + host.size());
 
   net::HttpRequest request{definition.method.empty() ? "GET" : definition.method, PathAndQuery(rest), definition.body};
-  for (const auto& [name, value] : definition.header) request.headers.emplace_back(net::LowerCase(name), value);
+  for (const auto& [name, value] : frontend::consul::HeaderOf(definition))
+    request.headers.emplace_back(net::LowerCase(name), value);
   const auto unless_given = [&request](const char* name, const std::string& value) {
     if (net::FindHeader(request.headers, name) == nullptr) request.headers.emplace_back(name, value);
   };
