@@ -88,6 +88,49 @@ def an_unchanged_report_is_logged_before_it_is_answered():
 
 
 @ours
+def a_report_counts_whatever_its_member_knew():
+    """To a member that has missed a change, the report seems to say nothing new."""
+    with datacenter(3) as servers:
+        leader, behind, _ = servers.leader_first()
+        behind.put("agent/service/register", {"ID": "web-1", "Name": "web", "Check": {"CheckID": "pulse", "TTL": "1h", "Status": "passing"}}).good
+        for change, code, after in (("fail", 200, ["passing"]), ("deregister", 500, [])):
+            with behind.connect() as client:
+                client.call("PUT", "agent/check/pass/pulse").good
+                with behind.frozen():
+                    leader.put(f"agent/check/{change}/pulse").good
+                    client.send("PUT", "agent/check/pass/pulse")
+                same(client.receive().code, code)
+            same([check["Status"] for check in leader.get("health/checks/web").good], after)
+
+
+@ours
+def what_newer_clients_send():
+    with datacenter(acl="deny") as servers:
+        member = servers.members[0]
+        here = {"Namespace": "default", "Partition": "default"}
+        service = {"Name": "web", "Kind": "typical", "Locality": {"Region": "east"}, "Ports": [], **here,
+                   "Check": {"TTL": "1h", "FailuresBeforeWarning": 2, "TCPUseTLS": False, "TLSServerName": "", **here}}
+        same([member.put("agent/service/register", service | other).code for other in ({}, {"Namespace": "x"}, {"Partition": "x"})], [200, 400, 400])
+        same(len(member.get("health/service/web?ns=default&partition=default&merge-central-config").good), 1)
+        same([member.get(f"catalog/nodes?{other}=x").code for other in ("ns", "partition")], [400, 400])
+        same([member.get("catalog/nodes", headers={f"X-Consul-{other}": "x"}).code for other in ("Namespace", "Partition")], [400, 400])
+        same([member.get(f"{path}?peer=x").good for path in ("health/service/web", "catalog/services", "catalog/node/n1")], [[], {}, None])
+        same([member.put(f"agent/token/{kind}", {"Token": "x"}).code for kind in ("agent_recovery", "dns")], [200, 501])
+
+        definition = {"HTTP": "https://127.0.0.1:1", "TLSServerName": "db", "Header": {"A": ["1"]}}
+        member.put("catalog/register", {"Node": "db", "Address": "127.0.0.1", "Check": {"Name": "up", "Definition": definition}}).good
+        same(member.get("health/node/db").good[0]["Definition"], definition)
+
+        def token(template):
+            return member.put("acl/token", {"TemplatedPolicies": [{"TemplateName": f"builtin/{template}", "TemplateVariables": {"Name": "db"}}]})
+        for template, codes in (("service", [200, 403]), ("node", [403, 200])):
+            secret = token(template).good["SecretID"]
+            same([member.put("agent/service/register", {"Name": "db"}, token=secret).code,
+                  member.put("catalog/register", {"Node": "db", "Address": "127.0.0.2"}, token=secret).code], codes)
+        same(token("nomad-server").code, 501)
+
+
+@ours
 def a_native_service_is_a_plain_one_and_proxies_are_refused():
     with datacenter() as servers:
         member = servers.members[0]
@@ -120,5 +163,5 @@ def near_sorts_by_coordinates():
 
 if __name__ == "__main__":
     run([a_guarded_key_wants_the_holders_token_by_every_door, a_put_tells_its_index_when_asked, large_transactions_and_pages,
-         an_unchanged_report_is_logged_before_it_is_answered, a_native_service_is_a_plain_one_and_proxies_are_refused,
-         a_blocked_list_of_events_returns_with_the_next, near_sorts_by_coordinates])
+         an_unchanged_report_is_logged_before_it_is_answered, a_report_counts_whatever_its_member_knew, what_newer_clients_send,
+         a_native_service_is_a_plain_one_and_proxies_are_refused,         a_blocked_list_of_events_returns_with_the_next, near_sorts_by_coordinates])

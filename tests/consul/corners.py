@@ -21,7 +21,7 @@ FRAMING = [
     *calls("GET", "kv/a?index=x kv/a?wait=x kv/a?wait=5 kv/a?index=-1 kv/a?stale&consistent kv/a?stale kv/a?max_stale=5s kv/a?max_stale=x "
                   "kv/a?dc=dc1 kv/a?dc=mars kv/a?index=999999999999&wait=1ms kv/a?index=0&wait=1h kv/a?index=&wait= kv/a?token=any kv/a?ns=x "
                   "catalog/datacenters catalog/nodes?stale catalog/nodes?pretty catalog/nodes?dc=mars health/service/web?cached&consistent "
-                  "acl/tokens acl/token/self"),
+                  "acl/tokens acl/token/self acl/auth-methods acl/binding-rules"),
     Step("PUT", "acl/bootstrap"),
 ]
 KEYS = [
@@ -56,18 +56,24 @@ CATALOGUE = [
                   "health/state/odd health/service/web?passing=x health/service/web?passing=false"),
     *bodies("catalog/deregister", "", {}),
     *(Step("GET", f"catalog/nodes?filter={quoted(text)}") for text in ("Node ==", "Nothing == 1", "(Node == a", 'Node matches "("', "Meta == 1")),
+    *bodies("catalog/register", NODE | {"Service": {"Service": "plain"}}),
+    *(Step("GET", f"{path}/plain?filter={quoted(field + test)}") for path, field in (("health/service", "Service."), ("catalog/service", "Service"))
+      for test in ("Connect.Native == true", "Connect.Native != true", "Connect.Native == false", 'Proxy.DestinationServiceName == ""',
+                   "Proxy.DestinationServiceName == web", "Proxy.LocalServicePort == 0", "Proxy.Upstreams is empty", "Proxy.Other == 1")),
 ]
 AGENT = [
     *bodies("agent/service/register", "", {}, {"Name": "a", "Address": "0.0.0.0"}, {"Name": "a", "Check": {"TTL": "x"}}, {"Name": "a", "Other": 1},
             {"Name": "a", "Check": {"TTL": "1h", "Status": "odd"}}, {"Name": "a", "Check": {"Notes": "no kind"}},
             {"Name": "a", "Weights": {"Passing": 0}}, {"Name": "a", "Meta": {"consul-x": ""}}, {"Name": "a", "Meta": {"a b": ""}},
             {"name": "b", "enable_tag_override": True, "check": {"ttl": "1h", "deregister_critical_service_after": "2h"}},
-            {"Name": "c", "Check": {}, "Tags": None}, {"Name": "d", "Checks": [{"CheckID": "own", "Name": "Own", "TTL": 3600 * 10**9}]},
+            {"Name": "c", "Check": {}, "Tags": None, "Proxy": {}}, {"Name": "d", "Checks": [{"CheckID": "own", "Name": "Own", "TTL": 3600 * 10**9}]},
             {"Name": "e", "Address": "2001:db8::1", "Port": 1, "TaggedAddresses": {"wan": {"Address": "192.0.2.1", "Port": 2}}}),
     *bodies("agent/check/register", {}, {"Name": "c"}, {"Name": "c", "TTL": "1h", "Status": "odd"}, {"ID": "i", "Name": "c", "TTL": "1h"}),
     *bodies("agent/check/update/i", {"Status": "odd"}, {"Status": "passing", "Output": "x" * 5000}),
     *calls("PUT", "agent/maintenance agent/maintenance?enable=x agent/service/maintenance/ agent/service/maintenance/b event/fire/ "
                   "event/fire/x?node=( event/fire/x?tag=t"),
+    *bodies("session/create", {}, makes="s"), *calls("PUT", "agent/check/deregister/serfHealth agent/service/deregister/consul"),
+    *calls("GET", "session/info/<s> catalog/services"),
     *calls("GET", "agent/services agent/checks agent/health/service/id/ agent/health/service/name/ catalog/service/e event/list?name=none"),
     *bodies("query", "", {}, {"Name": NODE_ID, "Service": {"Service": "b"}}, {"Service": {"Service": "b"}, "DNS": {"TTL": "x"}},
             {"Name": "t", "Template": {"Type": "odd"}, "Service": {"Service": "b"}},

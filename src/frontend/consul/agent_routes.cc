@@ -37,6 +37,15 @@ const Record* FindOwn(const Call& call, std::string_view id) {
   return found != nullptr && Roams(store, *found) ? found : nullptr;
 }
 
+// What says that a member or an agent is there. Consul's agent does not have it, so clients that clear their agent of
+// all that the catalogue shows must not end its sessions.
+bool IsOfRoster(const Service& service) {
+  return service.id == kConsulService;
+}
+bool IsOfRoster(const Check& check) {
+  return check.id == kSerfHealth || (check.service_id == kConsulService && !check.hidden);
+}
+
 Status MayChange(const Call& call, const Service& service) {
   return call.rights().Changes(call.store(), service) ? Status() : Denied("Missing service:write on " + service.name);
 }
@@ -47,6 +56,13 @@ Status MayChange(const Call& call, const Check& check) {
 }
 
 // ---- writing
+
+Status SayWound(Call& call, const Outcome& outcome) {
+  for (const Packed& result : outcome.results) {
+    if (const std::optional<Check> check = Unpack<Check>(result)) call.api.renewals().ExpireOnTime(*check);
+  }
+  return call.Send(200);
+}
 
 Status Define(const Call& call, Check check, Operations* operations) {
   check.by_agent = !call.request.node.empty();
@@ -78,7 +94,7 @@ Status RegisterService(Call& call) {
       if (std::ranges::none_of(given->checks, same)) operations.push_back(Op(Verb::kDelete, old));
     }
   }
-  return call.Write(operations, Call::SayNothing);
+  return call.Write(operations, SayWound);
 }
 
 Status RegisterCheck(Call& call) {
@@ -93,36 +109,51 @@ Status RegisterCheck(Call& call) {
   }
   Operations operations;
   RETURN_IF_ERROR(Define(call, *std::move(check), &operations));
-  return call.Write(operations, Call::SayNothing);
+  return call.Write(operations, SayWound);
 }
 
 template <class Record>
 Status Deregister(Call& call) {
   const Record* found = FindOwn<Record>(call, call.request.name);
-  if (found == nullptr) return call.Send(200);
+  if (found == nullptr || IsOfRoster(*found)) return call.Send(200);
   RETURN_IF_ERROR(MayChange(call, *found));
   return call.Write({Op(Verb::kDelete, *found)}, Call::SayNothing);
 }
 
-Status Report(Call& call, const std::string& status, std::string output) {
+std::string Captured(const Check& check, const std::string& output) {
+  const auto own = static_cast<std::size_t>(check.definition.output_max);
+  const std::size_t most = own == 0 ? kOutputBytesMax : std::min(own, kOutputBytesMax);
+  if (output.size() <= most) return output;
+  return output.substr(0, most) + " ... (captured " + std::to_string(most) + " of " + std::to_string(output.size()) +
+         " bytes)";
+}
+
+bool SaysAlready(const Check& check, const std::string& status, const std::string& output) {
+  return check.status == status && check.output == Captured(check, output);
+}
+
+// On a state that is of the present. `wound`: the key of a check whose timer this call has just wound.
+Status Settle(Call& call, const std::string& status, const std::string& output, std::string_view wound = {}) {
   const Check* check = FindOwn<Check>(call, call.request.name);
   if (check != nullptr) RETURN_IF_ERROR(MayChange(call, *check));
   const bool imported_ttl = check != nullptr && check->hidden && check->type == "ttl";  // Consul does not tell how long
   if (check == nullptr || (check->definition.ttl_ns == 0 && !check->by_agent && !imported_ttl)) {
     return Error("CheckID " + Quote(call.request.name) + " does not have associated TTL");
   }
-  const auto own = static_cast<std::size_t>(check->definition.output_max);
-  if (const std::size_t most = own == 0 ? kOutputBytesMax : std::min(own, kOutputBytesMax); output.size() > most) {
-    output = output.substr(0, most) + " ... (captured " + std::to_string(most) + " of " +
-             std::to_string(output.size()) + " bytes)";
+  const bool in_time = check->definition.ttl_ns == 0 ||
+                       (KeyOf(*check) == wound && call.store().Find<Timer>(TimerOf(Timed::kCheck, wound)) != nullptr);
+  if (in_time && SaysAlready(*check, status, output)) return call.Send(200);
+  const Check report{.node = check->node, .id = check->id, .status = status, .output = Captured(*check, output)};
+  return call.Write({Op(Verb::kReport, report)}, SayWound);
+}
+
+Status Report(Call& call, const std::string& status, const std::string& output) {
+  const Check* check = FindOwn<Check>(call, call.request.name);
+  if (check != nullptr && SaysAlready(*check, status, output) && MayChange(call, *check).ok()) {
+    auto settle = [status, output, key = KeyOf(*check)](Call& same) { return Settle(same, status, output, key); };
+    if (call.api.renewals().Add(*check, call.Later(std::move(settle)))) return {};
   }
-  if (status == check->status && output == check->output) {
-    if (check->definition.ttl_ns == 0) return call.Send(200);  // there is nothing to write
-    if (call.api.renewals().Add(*check, call.Later([](Call& same) { return same.Send(200); }))) return {};
-  }
-  return call.Write(
-      {Op(Verb::kReport, Check{.node = check->node, .id = check->id, .status = status, .output = std::move(output)})},
-      Call::SayNothing);
+  return call.Confirms() ? Status() : Settle(call, status, output);
 }
 
 template <const char* kStatus>
@@ -165,10 +196,10 @@ Status SetMaintenance(Call& call) {
 // ---- reading
 
 bool IsListed(const Rights& rights, const Service& service) {
-  return service.id != kConsulService && rights.Reads(Resource::kService, service.name);
+  return !IsOfRoster(service) && rights.Reads(Resource::kService, service.name);
 }
 bool IsListed(const Rights& rights, const Check& check) {
-  return check.id != kSerfHealth && rights.SeesAlone(check);
+  return !IsOfRoster(check) && rights.SeesAlone(check);
 }
 
 template <class Record>
@@ -268,10 +299,10 @@ Routes AgentRoutes() {
       {"PUT", "/v1/agent/maintenance", SetMaintenance},
       {"PUT", "/v1/agent/check/register", RegisterCheck},
       {"PUT", "/v1/agent/check/deregister/", Deregister<Check>, 0, "CheckID missing"},
-      {"PUT", "/v1/agent/check/pass/", ReportAs<kPassing>},
-      {"PUT", "/v1/agent/check/warn/", ReportAs<kWarning>},
-      {"PUT", "/v1/agent/check/fail/", ReportAs<kCritical>},
-      {"PUT", "/v1/agent/check/update/", UpdateCheck},
+      {"PUT", "/v1/agent/check/pass/", ReportAs<kPassing>, Route::kBlind},
+      {"PUT", "/v1/agent/check/warn/", ReportAs<kWarning>, Route::kBlind},
+      {"PUT", "/v1/agent/check/fail/", ReportAs<kCritical>, Route::kBlind},
+      {"PUT", "/v1/agent/check/update/", UpdateCheck, Route::kBlind},
       {"GET", "/v1/agent/services", [](Call& call) { return ListOwn(call, *Specimen().service); }, Route::kLocal},
       {"GET", "/v1/agent/checks", [](Call& call) { return ListOwn(call, *Specimen().checks[0]); }, Route::kLocal},
       {"GET", "/v1/agent/service/", GetOwnService, Route::kLocal},

@@ -85,7 +85,7 @@ Status Call::RunConfirmed() {
 }
 
 bool Call::Confirms() {
-  return !confirmed_ && !request.stale && RunConfirmed().ok();
+  return !confirmed_ && RunConfirmed().ok();
 }
 
 Status Call::Run() {

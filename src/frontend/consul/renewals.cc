@@ -1,15 +1,16 @@
 #include "frontend/consul/renewals.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "coord/consul/store.h"
-#include "frontend/consul/texts.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kGatherNs = 8'000'000;
+constexpr std::uint64_t kGatherNsForEach = 2'000'000, kGatherNsMax = 16'000'000;
 constexpr std::uint64_t kMarginNs = 2 * kNsPerSecond;  // and an eighth of the TTL: cluster time is known late
+constexpr std::uint64_t kShortTtlNs = kNsPerSecond;
 constexpr std::size_t kGatheredBytesMax = 512 << 10;
 
 }  // namespace
@@ -19,26 +20,34 @@ bool Renewals::Add(const Check& check, Done done) {
   if (timer == nullptr || timer->due_ns < group_.feed.now_ns() + kMarginNs + check.definition.ttl_ns / 8 ||
       bytes_ >= kGatheredBytesMax)
     return false;
-  // With its status, so that it holds even if the check expires meanwhile.
-  reports_.push_back(
-      Op(Verb::kReport, Check{.node = check.node, .id = check.id, .status = check.status, .output = check.output}));
+  bytes_ += renewals_.emplace_back(Op(Verb::kRenew, Check{check.node, check.id})).record.bytes.size();
   waiting_.push_back(std::move(done));
-  bytes_ += Pack(check).bytes.size();
   if (!busy_) Send();
   return true;
 }
 
-// Gathering begins when two reports meet: a client that is alone never waits.
+// Apply passes over an expiry that is not due, so any member may propose one.
+void Renewals::ExpireOnTime(const Check& check) {
+  const Timer* timer = group_.store().Find<Timer>(TimerOf(Timed::kCheck, KeyOf(check)));
+  if (timer == nullptr || check.definition.ttl_ns > kShortTtlNs) return;
+  group_.After(check.definition.ttl_ns, [this, wound = *timer] {
+    const Timer* now = group_.store().Find<Timer>(wound.name);
+    if (now != nullptr && now->due_ns == wound.due_ns)
+      group_.Write(CommandOf({Op(Verb::kExpire, wound)}), {}, 0, [](const Result<Outcome>&) {});
+  });
+}
+
+// Gathering begins when two reports meet: a client that is alone never waits, and a few wait less than many.
 void Renewals::Send() {
   busy_ = !waiting_.empty();
   if (!busy_) return;
   bytes_ = 0;
   auto answer = [this, sent = std::exchange(waiting_, {})](const Result<Outcome>& outcome) {
-    group_.After(sent.size() + waiting_.size() > 1 ? kGatherNs : 0, [this] { Send(); });
-    const bool failed = outcome.ok() && !outcome->failures.empty();
-    for (const Done& done : sent) done(failed ? Error(outcome->failures[0].text) : outcome.status());
+    const std::uint64_t others = sent.size() + waiting_.size() - 1;
+    group_.After(std::min(others * kGatherNsForEach, kGatherNsMax), [this] { Send(); });
+    for (const Done& done : sent) done(outcome.status());
   };
-  group_.Write(CommandOf(std::exchange(reports_, {})), {}, 0, std::move(answer));
+  group_.Write(CommandOf(std::exchange(renewals_, {})), {}, 0, std::move(answer));
 }
 
 }  // namespace quorate::frontend::consul

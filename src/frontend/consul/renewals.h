@@ -1,7 +1,8 @@
-// Renewals: reports of TTL checks that say what was said before. While a check's time is far from over, such a report
-// may wait a few milliseconds, so that many share one command and one sync.
+// Renewals: winds the timers of TTL checks whose reports seem to say what was said before. While a check's time is far
+// from over, that may wait a few milliseconds, so that many share one command and one sync.
 //
-// Owned by Api. Thread rule: the group's executor thread. Nobody is answered before that command is committed.
+// Owned by Api. Thread rule: the group's executor thread. The command changes no status, so it needs no read barrier,
+// and is one itself: `done` is called when this member has applied it, and has to look at the check again.
 #pragma once
 
 #include <cstddef>
@@ -19,14 +20,16 @@ class Renewals {
   explicit Renewals(Group& group) : group_(group) {}
 
   bool Add(const Check& check, Done done);  // false: it cannot wait, and `done` is not called
+  // Of one that was just wound. The leader looks at the timers ten times a second, too seldom for a short TTL.
+  void ExpireOnTime(const Check& check);
 
  private:
   void Send();
 
   Group& group_;
-  Operations reports_;
+  Operations renewals_;
   std::vector<Done> waiting_;
-  std::size_t bytes_ = 0;  // of their checks, which the outcome holds whole
+  std::size_t bytes_ = 0;  // of renewals_
   bool busy_ = false;      // Send will be called again
 };
 

@@ -136,7 +136,7 @@ Status RunTxn(Call& call) {
   if (!refused.failures.empty()) return AnswerTxn(call, refused, writes);
   if (writes)
     return call.Propose(operations, [](Call& same, const Outcome& outcome) { return AnswerTxn(same, outcome, true); });
-  return call.Confirms() ? Status() : AnswerTxn(call, Read(call.store(), operations), false);
+  return !call.request.stale && call.Confirms() ? Status() : AnswerTxn(call, Read(call.store(), operations), false);
 }
 
 }  // namespace
