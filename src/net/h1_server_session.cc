@@ -19,7 +19,7 @@ H1ServerSession::H1ServerSession(ServerContext& context, std::unique_ptr<Stream>
 H1ServerSession::~H1ServerSession() = default;
 
 void H1ServerSession::Start(std::string_view first_bytes) {
-  context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.http1_idle_timeout_ns);
+  Expect(context_.limits.http1_idle_timeout_ns);
   input_.assign(first_bytes);
   Parse();
   ArmRead();
@@ -56,22 +56,33 @@ void H1ServerSession::OnReadable() {
 void H1ServerSession::Parse() {
   if (websocket_ != nullptr) return ReadWebSocket();
   if (flags_.closed || exchange_ != nullptr || input_.empty()) return;
-  if (parser_ == nullptr) {
+  const bool begins = parser_ == nullptr;
+  if (begins) {
     parser_ = std::make_unique<H1Parser>(context_.limits.http1_header_bytes, context_.limits.http1_body_bytes);
     flags_.continued = false;
-    context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.header_timeout_ns);
   }
   input_.erase(0, parser_->Take(input_));
+  const bool goes_on = !parser_->whole() && !parser_->refusal().has_value();
+  if (!HoldBody(goes_on ? parser_->request().body.size() : 0))
+    return Refuse({503, "too many large bodies are arriving"}, parser_->request().method == "HEAD");
   if (parser_->refusal().has_value()) return Refuse(*parser_->refusal(), parser_->request().method == "HEAD");
   if (parser_->whole()) return Dispatch();
   if (parser_->has_head()) {
     Continue();
     // A slow body gets the idle timeout: it is bounded, and each piece is progress.
-    context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.http1_idle_timeout_ns);
+    Expect(context_.limits.http1_idle_timeout_ns);
   } else if (!parser_->begun() && input_.empty()) {
     parser_ = nullptr;  // old clients send an empty line after a body
-    context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.http1_idle_timeout_ns);
+    Expect(context_.limits.http1_idle_timeout_ns);
+  } else if (begins) {
+    Expect(context_.limits.header_timeout_ns);
   }
+}
+
+bool H1ServerSession::HoldBody(std::size_t bytes) {
+  if (bytes == body_bytes_) return true;
+  context_.metrics.unfinished_bytes += bytes - std::exchange(body_bytes_, bytes);  // modulo 2^64: it may be less
+  return !context_.OverTotalUnfinished() || bytes <= context_.limits.max_unfinished_message_bytes;
 }
 
 // Clients that send a large body may ask first whether it is wanted.
@@ -124,12 +135,13 @@ void H1ServerSession::ReadWebSocket() {
   if (websocket_->client_closed()) return Touch();
   if (flags_.write_armed || websocket_->ended()) return;  // the timer is for what has to leave
   if (input_.empty() && !websocket_->in_message()) return Disarm();
-  context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.http1_idle_timeout_ns);  // as a slow body
+  Expect(context_.limits.http1_idle_timeout_ns);  // as a slow body
 }
 
 void H1ServerSession::Refuse(const H1Parser::Refusal& refusal, bool head_only) {
   CountFault();
   Disarm();
+  HoldBody(0);
   flags_.keep_alive = false;
   flags_.unread = true;
   std::string().swap(input_);
@@ -165,7 +177,25 @@ bool H1ServerSession::HasRoom(AnswerSize size) const {
   return held <= cap && (size == AnswerSize::kSmall || !over_total);
 }
 
+// An answer that is whole, as most are, may leave in one system call with those of other connections.
 void H1ServerSession::FlushNow() {
+  const bool whole = exchange_ != nullptr && websocket_ == nullptr && exchange_->ended() && output_.empty();
+  if (!whole || exchange_->queued_bytes() == 0 || exchange_->queued_bytes() > kWriteBytes) return WriteOn();
+  std::string& bytes = context_.reactor.write_buffer();
+  bytes.clear();
+  exchange_->PopInto(bytes, exchange_->queued_bytes());
+  context_.reactor.Send(shared_from_this(), *stream_, bytes);
+}
+
+void H1ServerSession::OnSent(const IoResult& put, std::string_view bytes) {
+  if (flags_.closed) return;
+  context_.metrics.bytes.sent += put.bytes;
+  if (put.state == IoResult::State::kClosed) return Close();
+  output_.assign(bytes.substr(put.bytes));
+  WriteOn();
+}
+
+void H1ServerSession::WriteOn() {
   const auto self = shared_from_this();
   if (flags_.closed || exchange_ == nullptr || flags_.lingering) return;
   while (!flags_.write_armed && !flags_.next) {
@@ -202,7 +232,7 @@ bool H1ServerSession::WriteSome() {
       return false;
     }
     if (output_sent_ < output_.size()) {
-      context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.http1_idle_timeout_ns);
+      Expect(context_.limits.http1_idle_timeout_ns);
       flags_.write_armed = true;
       stream_->WaitWritable(shared_from_this());
       return false;
@@ -214,13 +244,18 @@ void H1ServerSession::Answered() {
   exchange_->Done();
   if (websocket_ != nullptr && !websocket_->client_closed()) {
     // Closed at once, what the client is still saying would cost it what it has not read yet.
-    context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.header_timeout_ns);
+    Expect(context_.limits.header_timeout_ns);
     ReadWebSocket();
     return ArmRead();
   }
   if (!flags_.keep_alive || (flags_.heard_all && input_.empty())) return Leave();
+  Expect(context_.limits.http1_idle_timeout_ns);
+  if (input_.empty()) {
+    exchange_ = nullptr;
+    std::string().swap(input_);
+    return ArmRead();
+  }
   // The next request is looked at from the loop: an answer given at once must not recurse through a pipeline.
-  context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.http1_idle_timeout_ns);
   flags_.next = true;
   stream_->WaitWritable(shared_from_this());
 }
@@ -230,7 +265,7 @@ void H1ServerSession::Leave() {
   const bool may_say_more = flags_.unread || !input_.empty();
   if (!may_say_more || !stream_->EndWrites()) return Close();
   flags_.unread = flags_.lingering = true;
-  context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.header_timeout_ns);
+  Expect(context_.limits.header_timeout_ns);
   ArmRead();
 }
 
@@ -239,11 +274,10 @@ void H1ServerSession::OnWritable() {
   if (flags_.closed) return;
   if (!flags_.next) {
     flags_.write_armed = false;
-    return FlushNow();
+    return WriteOn();
   }
   flags_.next = false;
   exchange_ = nullptr;
-  if (input_.empty()) std::string().swap(input_);
   Parse();
   if (flags_.heard_all && exchange_ == nullptr) return Close();  // half a request
   ArmRead();
@@ -275,6 +309,7 @@ void H1ServerSession::Close() {
   const auto self = shared_from_this();
   flags_.closed = true;
   Disarm();
+  HoldBody(0);
   stream_->Close();
   if (exchange_ != nullptr) exchange_->Done();
   exchange_ = nullptr;

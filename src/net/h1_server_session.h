@@ -40,6 +40,7 @@ class H1ServerSession final : public StreamEvents,
   void OnReadable() override;
   void OnWritable() override;
   void FlushNow() override;
+  void OnSent(const IoResult& put, std::string_view bytes) override;
   void Drain() override;
   void Abort() override;
   void AbortIfStuck(std::uint64_t since_ns) override;
@@ -60,15 +61,18 @@ class H1ServerSession final : public StreamEvents,
  private:
   void OnTimer() override;
   void Parse();
+  bool HoldBody(std::size_t bytes);  // false: there is no room for it
   void Dispatch();
   // False: it is a request like any other.
   bool OpenWebSocket(HttpRequest& request);
   void ReadWebSocket();
   void Continue();
   void Refuse(const H1Parser::Refusal& refusal, bool head_only);
+  void WriteOn();
   // False when the socket is full or the connection closed.
   bool WriteSome();
   void Answered();
+  void Expect(std::uint64_t within_ns) { context_.reactor.Arm(*this, Reactor::CoarseNowNs() + within_ns); }
   void Leave();
   void Close();
   void ArmRead();
@@ -81,6 +85,7 @@ class H1ServerSession final : public StreamEvents,
   std::string input_;
   std::string output_;  // taken from the exchange, not by the socket
   std::size_t output_sent_ = 0;
+  std::size_t body_bytes_ = 0;     // of parser_, as counted in ServerMetrics::unfinished_bytes
   std::uint64_t taken_at_ns_ = 0;  // when some output left last, or there was none
   struct {
     bool keep_alive : 1 = true;

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import resource
+import select
 import socket
 import urllib.parse
 
@@ -36,6 +37,42 @@ def code_of(member, target, headers=b"", body=b""):
 
 def chunked(body, size):
     return b"".join(b"%x\r\n%s\r\n" % (len(piece), piece) for piece in (*(body[at:at + size] for at in range(0, len(body), size)), b""))
+
+
+@ours
+def bodies_that_never_end_share_one_limit():
+    def begin():
+        connection = held.enter_context(dial(member))
+        connection.sendall(b"PUT /v1/kv/a HTTP/1.1\r\nHost: consul\r\nContent-Length: %d\r\n\r\n" % (16 << 20) + bytes(15 << 20))
+        return connection
+
+    with datacenter() as servers:
+        member = servers.members[0]
+        with contextlib.ExitStack() as held:
+            refused = select.select([begin() for _ in range(5)], [], [], PATIENCE_SECONDS)[0]
+            assert refused[0].recv(100).startswith(b"HTTP/1.1 503")
+            assert member.put("kv/a", bytes(VALUE_MAX)).good
+        wait_for("room again", lambda: code_of(member, b"kv/a", b"Content-Length: %d\r\n" % (16 << 20), bytes(16 << 20)) == 413)
+
+
+@ours
+def clients_that_ask_ahead_and_read_late_get_every_answer():
+    """Their sockets fill up in the middle of an answer, also of one that leaves together with those of others."""
+    with datacenter() as servers, contextlib.ExitStack() as held:
+        member, asked = servers.members[0], []
+        for size, count in 4 * [(1_700, 300)] + [(60_000, 150)]:
+            member.put(f"kv/{size}", value := random.Random(size).randbytes(size)).good
+            connection = held.enter_context(dial(member))
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65_536)
+            asked.append((connection, count, value))
+        for connection, count, value in asked:
+            connection.sendall(count * (b"GET /v1/kv/%d?raw HTTP/1.1\r\nHost: consul\r\n\r\n" % len(value)))
+        for connection, count, value in asked:
+            with connection.makefile("rb") as answers:
+                for _ in range(count):
+                    same(answers.readline(), b"HTTP/1.1 200 OK\r\n")
+                    http.client.parse_headers(answers)
+                    assert answers.read(len(value)) == value
 
 
 @ours
@@ -163,4 +200,4 @@ def tokens_are_in_no_log_metric_or_refusal():
 if __name__ == "__main__":
     run([values_of_all_sizes_and_encodings, odd_escapes_in_keys, what_users_write_is_no_page, broken_json_filters_and_rules_are_refused,
          odd_values_in_good_calls_leave_a_state_that_starts_again, ten_thousand_blocked_queries_from_one_address,
-         tokens_are_in_no_log_metric_or_refusal])
+         clients_that_ask_ahead_and_read_late_get_every_answer, bodies_that_never_end_share_one_limit, tokens_are_in_no_log_metric_or_refusal])

@@ -7,7 +7,6 @@
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::uint64_t kJsonBytesMax = 512 << 10;
 constexpr std::uint64_t kCommandBytesMax = kBodyBytesMax + (64 << 10);
 constexpr std::uint64_t kJitterShare = 16;  // clients allow for it
 

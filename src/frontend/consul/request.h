@@ -13,6 +13,8 @@ namespace quorate::frontend::consul {
 
 inline constexpr char kNodeHeader[] = "x-quorate-node";  // `quorate agent` says whose requests it passes on
 
+inline constexpr std::uint64_t kJsonBytesMax = 512 << 10;  // larger bodies are few, and not taken while many arrive
+
 struct Request {
   std::string name;  // the path behind the route's own
   std::string body;

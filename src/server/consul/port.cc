@@ -6,6 +6,7 @@
 
 #include "frontend/consul/api.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/request.h"
 #include "net/listener.h"
 #include "server/config/secrets.h"
 #include "server/consul/checks/runner.h"
@@ -43,7 +44,10 @@ class OpenPort final : public Port {
       : around_(around),
         api_(std::move(options), {around.backend, around.host.machine().consul(), around.executor, around.clock,
                                   around.random, [this] { return Members(); }, [this] { return Metrics(); }}),
-        listener_(around.reactor, {.max_connections = shares.http, .http1_body_bytes = frontend::consul::kBodyBytesMax},
+        listener_(around.reactor,
+                  {.max_connections = shares.http,
+                   .max_unfinished_message_bytes = frontend::consul::kJsonBytesMax,
+                   .http1_body_bytes = frontend::consul::kBodyBytesMax},
                   nullptr, &api_),
         checks_(around, api_.options(), around.config.consul->check_networks, shares.checks) {}
   ~OpenPort() override { listener_.Close(); }

@@ -14,6 +14,7 @@
 #include "cli/output.h"
 #include "env/posix/text_file.h"
 #include "frontend/consul/options.h"
+#include "frontend/consul/request.h"
 #include "net/listener.h"
 #include "server/process/descriptors.h"
 #include "server/process/service_manager.h"
@@ -48,6 +49,7 @@ Result<AgentPlan> PlanAgent(const AgentArguments& arguments) {
 net::ServerLimits LimitsOfAgent() {
   net::ServerLimits limits;
   limits.max_connections = std::min<std::size_t>(limits.max_connections, server::RaiseDescriptorLimit() / 3);
+  limits.max_unfinished_message_bytes = frontend::consul::kJsonBytesMax;
   limits.http1_body_bytes = frontend::consul::kBodyBytesMax;
   return limits;
 }
