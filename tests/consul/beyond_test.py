@@ -159,6 +159,7 @@ def near_sorts_by_coordinates():
             member.put("coordinate/update", {"Node": node, "Coord": {"Vec": [place] + 7 * [0], "Error": 0.1, "Adjustment": 0, "Height": 1e-5}}).good
         for near, order in (("a", "acb"), ("c", "cba"), ("unknown", "abc")):
             wait_for(f"the order {order}", lambda: [one["Node"] for one in member.get(f"catalog/service/web?near={near}").good] == list(order))
+        assert all(one["Node"] == member.name for area in member.get("coordinate/datacenters").good for one in area["Coordinates"])
 
 
 if __name__ == "__main__":

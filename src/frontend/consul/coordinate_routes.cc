@@ -50,11 +50,10 @@ Status ListCoordinates(Call& call) {
 }
 
 Status ListAreas(Call& call) {
-  const std::string& datacenter = call.options().datacenter;
   Output out;
-  out.Array().Object().Text("Datacenter", datacenter).Text("AreaID", "wan").Array("Coordinates");
+  out.Array().Object().Text("Datacenter", call.options().datacenter).Text("AreaID", "wan").Array("Coordinates");
   for (const Member& member : call.api.group().members())
-    out.Object().Text("Node", member.name + "." + datacenter).Text("Segment", "").Raw("Coord", kNowhere).End();
+    out.Object().Text("Node", member.name).Text("Segment", "").Raw("Coord", kNowhere).End();
   return call.Json(out);
 }
 
