@@ -3,12 +3,12 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
 #include <initializer_list>
-#include <iterator>
 #include <optional>
 #include <sstream>
 #include <string_view>
@@ -24,8 +24,12 @@ namespace {
 
 Result<std::string> ReadText(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
-  if (!file) return Status::InvalidArgument(path + ": " + std::strerror(errno));
-  return PlainText({std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()}, path);
+  std::string text;
+  // By the stream, not its buffer: that throws where reading fails, as of a folder.
+  for (std::array<char, 4'096> piece{}; file;)
+    text.append(piece.data(), file.read(piece.data(), piece.size()).gcount());
+  if (!file.eof()) return Status::InvalidArgument(path + ": " + std::strerror(errno));
+  return PlainText(text, path);
 }
 
 // A file, and what was the first thing wrong with it.
@@ -122,14 +126,14 @@ void ReadCompare(Reader& reader, const toml::table& table, etcdserverpb::Compare
   if (table.contains("value")) {
     compare->set_target(etcdserverpb::Compare::VALUE);
     compare->set_value(reader.Text(table, "value"));
-  } else if (const auto exists = table["exists"].value<bool>()) {
+  } else if (const auto exists = table["exists"].value_exact<bool>()) {
     compare->set_target(etcdserverpb::Compare::VERSION);
     if (*exists) compare->set_result(etcdserverpb::Compare::GREATER);
     compare->set_version(0);
-  } else if (const auto version = table["version"].value<std::int64_t>()) {
+  } else if (const auto version = table["version"].value_exact<std::int64_t>()) {
     compare->set_target(etcdserverpb::Compare::VERSION);
     compare->set_version(*version);
-  } else if (const auto revision = table["mod-revision"].value<std::int64_t>()) {
+  } else if (const auto revision = table["mod-revision"].value_exact<std::int64_t>()) {
     compare->set_target(etcdserverpb::Compare::MOD);
     compare->set_mod_revision(*revision);
   } else {
