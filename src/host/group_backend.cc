@@ -8,6 +8,8 @@
 #include "base/probe.h"
 #include "consensus/quorum/quorum.h"
 #include "coord/errors.h"
+#include "coord/txn/participant.h"
+#include "coord/txn/texts.h"
 #include "host/waiting.h"
 
 namespace quorate::host {
@@ -51,6 +53,16 @@ ReplicaId LeavingMember(const coord::CommandBody& body) {
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) return remove->id;
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) return replace->old_id;
   return {};
+}
+
+// Who asks what became of its transaction is told, whatever is full. This member may be behind, so it asks first.
+void AdmitRepeatOnly(GroupBackend& backend, const std::weak_ptr<const bool>& alive, std::uint64_t deadline_ns,
+                     const coord::CommandBody& part, const std::function<void(Status)>& done) {
+  backend.ReadBarrier({deadline_ns, {}}, [&backend, alive, part, done](const Status& passed) {
+    if (alive.expired() || !passed.ok()) return done(coord::errors::NoLeader());
+    backend.machine().participant().WhetherRepeat(
+        part, [done](bool repeat) { done(repeat ? Status() : coord::errors::OutcomesOverQuota()); });
+  });
 }
 
 }  // namespace
@@ -124,6 +136,15 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
       if (!outcome.ok() || !outcome->status.ok()) return done(std::move(outcome));
       WhenGone(leaving, kGoneTurnsMax, [done, outcome = std::move(outcome)]() mutable { done(std::move(outcome)); });
     };
+  }
+  if (std::holds_alternative<coord::PreparePart>(command.body) && quota_bytes_ != 0 &&
+      machine_.participant().MeetsOutcomeQuota(command.body, quota_bytes_)) {
+    const std::weak_ptr<const bool> alive = alive_;
+    auto go = [this, alive, deadline_ns, command, done = std::move(done)](const Status& admitted) mutable {
+      if (!admitted.ok()) return done(admitted);
+      if (!alive.expired()) Submit(deadline_ns, std::move(command), std::move(done));
+    };
+    return AdmitRepeatOnly(*this, alive, deadline_ns, command.body, std::move(go));
   }
   const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::RoomCost(command.body);
   if (cost == 0) return Submit(deadline_ns, std::move(command), std::move(done));

@@ -75,7 +75,8 @@ struct Hold {
 };
 using Holds = std::vector<Hold>;
 
-// Of a part that only reads, for a Vote. Without a part, for the oldest of what is Held.
+// Of a part that only reads, for a Vote. Without a part, for the oldest of what is Held; with any `since` that is told
+// once all have ended that hold keys for writing now.
 struct Question {
   std::string part = {};  // a PreparePart
   Revision since = 0;

@@ -30,6 +30,13 @@ Outcomes::Outcomes(Tables& tables, store::WriteBuffer& buffer) : tables_(tables)
   bounds_ = Decode<OutcomeBounds>(row->view()).value_or(OutcomeBounds());
   if (bounds_.newest_ms == 0) tables_.Damaged("the table of outcomes");
   if (!QUORATE_BUG(across_outcomes_lost_at_a_start)) cold_ = OutcomeKey(bounds_.newest_ms + 1, {});
+  tables_.Scan(store::Table::kDedup, [this](std::string_view key, std::string_view kept) {
+    if (key != kBoundsKey) bytes_ += key.size() + kept.size();
+  });
+}
+
+Outcomes::RowName Outcomes::NameOf(const Terms& terms) {
+  return {terms.made_ms, OutcomeKey(terms.made_ms, terms.id)};
 }
 
 // As much as Forget may take, and one row more.
@@ -45,13 +52,13 @@ Outcomes::Span Outcomes::Oldest() const {
   return {std::max(bounds_.forgotten + '\0', OutcomeKey(0, {})), {}};
 }
 
-bool Outcomes::IsCold(const std::string& key) const {
-  return key <= cold_ && key > bounds_.forgotten && !recent_.contains(key);
+bool Outcomes::IsCold(const RowName& name) const {
+  return name.key <= cold_ && name.key > bounds_.forgotten && !recent_.contains(name);
 }
 
 bool Outcomes::CanFind(const Terms& terms, const Loaded& loaded) {
-  const std::string key = OutcomeKey(terms.made_ms, terms.id);
-  return terms.made_ms == 0 || !IsCold(key) || Has({key, key + '\0'}, loaded);
+  const RowName name = NameOf(terms);
+  return terms.made_ms == 0 || !IsCold(name) || Has({name.key, name.key + '\0'}, loaded);
 }
 
 bool Outcomes::Has(Span span, const Loaded& loaded) {
@@ -77,11 +84,12 @@ Outcomes::Rows Outcomes::InEngine(const Span& span) const {
 
 Result<std::optional<KeptOutcome>> Outcomes::Find(const Terms& terms) const {
   if (terms.made_ms == 0) return std::optional<KeptOutcome>();
-  const std::string key = OutcomeKey(terms.made_ms, terms.id);
+  const RowName name = NameOf(terms);
+  const std::string& key = name.key;
   if (key <= bounds_.forgotten) return errors::TransactionExpired(terms.id);
   Bytes row;
-  if (const auto found = recent_.find(key); found != recent_.end()) row = found->second.row;
-  if (IsCold(key)) row = InEngine({key, key + '\0'})[key];
+  if (const auto found = recent_.find(name); found != recent_.end()) row = found->second.row;
+  if (IsCold(name)) row = InEngine({key, key + '\0'})[key];
   if (row.empty()) return std::optional<KeptOutcome>();
   std::optional<KeptOutcome> kept = Decode<KeptOutcome>(row.view());
   if (!kept) return Status::DataLoss("quorate: the outcome of transaction " + terms.id + " is damaged");
@@ -89,27 +97,46 @@ Result<std::optional<KeptOutcome>> Outcomes::Find(const Terms& terms) const {
   return kept;
 }
 
+void Outcomes::WhetherKnown(const Terms& terms, std::function<void(bool)> done) const {
+  RowName name = NameOf(terms);
+  if (!IsCold(name)) return done(name.key <= bounds_.forgotten || recent_.contains(name));
+  const auto absent = std::make_shared<bool>();
+  const auto look = [key = std::move(name.key), absent](const store::EngineView& view) {
+    const Result<std::optional<Bytes>> row = view.Get(store::Table::kDedup, key);
+    *absent = row.ok() && !row->has_value();
+    return row.status();
+  };
+  buffer_.engine().Read(nullptr, look, [absent, done = std::move(done)](const Status&) { done(!*absent); });
+}
+
 void Outcomes::Add(const Terms& terms, const KeptOutcome& outcome) {
-  std::string key = OutcomeKey(terms.made_ms, terms.id);
-  if (terms.made_ms == 0 || key <= bounds_.forgotten) return;
-  Evict();
+  RowName name = NameOf(terms);
+  if (terms.made_ms == 0 || name.key <= bounds_.forgotten) return;
+  if (evicted_at_ != buffer_.flushed()) Evict(kWeightMax);
   Bytes row(Encode(outcome));
-  recent_.emplace_hint(recent_.end(), key, Recent{row, buffer_.applied().Next()});
-  tables_.Insert(store::Table::kDedup, std::move(key), std::move(row));
+  bytes_ += name.key.size() + row.size();
+  tables_.Insert(store::Table::kDedup, name.key, row);
+  recent_.emplace_hint(recent_.end(), std::move(name), Recent{std::move(row), buffer_.applied().Next()});
   if (terms.made_ms > bounds_.newest_ms) Set({bounds_.forgotten, bounds_.oldest_ms, terms.made_ms + kNewestStepMs});
   if (bounds_.oldest_ms == 0 || terms.made_ms < bounds_.oldest_ms)
     Set({bounds_.forgotten, terms.made_ms, bounds_.newest_ms});
 }
 
-void Outcomes::Evict() {
-  if (evicted_at_ == buffer_.flushed()) return;
+// What was read for the next entry may be of before the last flush, and is whole only together with memory.
+void Outcomes::Shed() const {
+  if (shed_at_ == buffer_.flushed() || (read_ && read_->after == buffer_.applied())) return;
+  shed_at_ = buffer_.flushed();
+  Evict(0);
+}
+
+void Outcomes::Evict(std::uint64_t weight_kept) const {
   evicted_at_ = buffer_.flushed();
   std::uint64_t weight = 0;
   for (auto it = recent_.end(); it != recent_.begin();) {
     if ((--it)->second.index > evicted_at_) continue;
     weight += kRowWeight + it->second.row.size();
-    if (weight <= kWeightMax) continue;
-    if (it->first > cold_) cold_ = it->first;
+    if (weight <= weight_kept) continue;
+    if (it->first.key > cold_) cold_ = it->first.key;
     it = recent_.erase(it);
   }
 }
@@ -121,7 +148,7 @@ void Outcomes::Forget(std::uint64_t before_ms) {
   read_.reset();
   auto recent = recent_.begin();
   for (std::size_t taken = 0; recent != recent_.end() && taken <= kWeightMax / kRowWeight; ++taken, ++recent) {
-    rows.emplace(recent->first, recent->second.row);
+    rows.emplace(recent->first.key, recent->second.row);
   }
   OutcomeBounds bounds{bounds_.forgotten, 0, bounds_.newest_ms};
   std::uint64_t weight = 0;
@@ -133,7 +160,8 @@ void Outcomes::Forget(std::uint64_t before_ms) {
     }
     weight += kRowWeight + row.size();
     tables_.Erase(store::Table::kDedup, key, row.view());
-    recent_.erase(key);
+    bytes_ -= key.size() + row.size();
+    recent_.erase(RowName{made_ms, key});
     bounds.forgotten = key;
   }
   Set(std::move(bounds));

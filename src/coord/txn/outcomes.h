@@ -8,6 +8,7 @@
 //  2. An id at or before the last that was forgotten is expired, whatever any clock says.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -15,6 +16,7 @@
 #include <optional>
 #include <string>
 
+#include "absl/container/btree_map.h"
 #include "base/result.h"
 #include "coord/tables.h"
 #include "coord/txn/messages.h"
@@ -25,7 +27,7 @@ class Outcomes {
  public:
   using Loaded = std::function<void(Status)>;
 
-  Outcomes(Tables& tables, store::WriteBuffer& buffer);
+  Outcomes(Tables& tables, store::WriteBuffer& buffer);  // walks all rows, for their size
 
   // Whether the next entry's Find, or Forget, has all that it needs. If not, that is read. Without these they block.
   bool CanFind(const Terms& terms, const Loaded& loaded);
@@ -35,11 +37,21 @@ class Outcomes {
   void Add(const Terms& terms, const KeptOutcome& outcome);  // REQUIRES that there is none
   void Forget(std::uint64_t before_ms);
   std::uint64_t oldest_ms() const { return bounds_.oldest_ms; }  // 0: there are none
+  std::uint64_t bytes() const { return bytes_; }                 // of the rows
+
+  // Between entries. Neither changes what an entry finds.
+  void WhetherKnown(const Terms& terms, std::function<void(bool)> done) const;  // perhaps from inside; in doubt, true
+  void Shed() const;                                                            // what the engine has leaves memory
 
  private:
   using Rows = std::map<std::string, Bytes>;
   struct Span {
     std::string begin, end;
+  };
+  struct RowName {
+    std::uint64_t made_ms;  // with which the key begins: most comparisons need no more
+    std::string key;
+    auto operator<=>(const RowName&) const = default;
   };
   struct Recent {
     Bytes row;
@@ -53,19 +65,21 @@ class Outcomes {
 
   static Status Scan(const store::EngineView& view, const Span& span, Rows* rows);
   Span Oldest() const;
-  bool IsCold(const std::string& key) const;
+  static RowName NameOf(const Terms& terms);
+  bool IsCold(const RowName& name) const;
   bool WasRead() const { return read_ && read_->done && read_->after == buffer_.applied(); }
   bool Has(Span span, const Loaded& loaded);
   Rows InEngine(const Span& span) const;
   void Set(OutcomeBounds bounds);
-  void Evict();
+  void Evict(std::uint64_t weight_kept) const;
 
   Tables& tables_;
   store::WriteBuffer& buffer_;
   OutcomeBounds bounds_;
-  std::map<std::string, Recent> recent_;
-  std::string cold_;
-  LogIndex evicted_at_;  // the engine's flushed index then
+  std::uint64_t bytes_ = 0;
+  mutable absl::btree_map<RowName, Recent> recent_;
+  mutable std::string cold_;
+  mutable LogIndex evicted_at_, shed_at_;  // the engine's flushed index then
   std::shared_ptr<Read> read_;
 };
 

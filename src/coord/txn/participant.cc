@@ -50,6 +50,15 @@ bool Participant::IsRepeat(const CommandBody& body) const {
   return !kept.ok() || kept->has_value() || intents_.HolderOf(terms->id) != nullptr;
 }
 
+bool Participant::MeetsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const {
+  return outcomes_.bytes() >= quota_bytes && TermsIn(body).value_or(Terms()).made_ms != 0;
+}
+
+void Participant::WhetherRepeat(const CommandBody& body, std::function<void(bool)> done) const {
+  const Terms terms = TermsIn(body).value_or(Terms());
+  intents_.HolderOf(terms.id) != nullptr ? done(true) : outcomes_.WhetherKnown(terms, std::move(done));
+}
+
 Status Participant::AdmitPlain(const CommandBody& body) {
   claims_.DropLapsed(now_ns());
   const Holds needs = NeedsOf(state_, body);

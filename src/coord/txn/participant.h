@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -30,6 +31,9 @@ class Participant {
   // ---- commands
   bool CanExecute(const CommandBody& body, const Outcomes::Loaded& loaded);  // without the disk; else that is read
   bool IsRepeat(const CommandBody& body) const;
+  // For who is about to propose it. Only time takes outcomes away, so they have a quota apart from that of the keys.
+  bool MeetsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const;
+  void WhetherRepeat(const CommandBody& body, std::function<void(bool)> done) const;  // REQUIRES that it meets it
   Status AdmitPlain(const CommandBody& body);
   Status AdmitPart(const Terms& terms, const Holds& needs);
   bool AdmitExpiry(std::int64_t session);

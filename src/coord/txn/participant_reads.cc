@@ -43,7 +43,12 @@ Holds NeedsOfRead(const State& state, const Identity& who, const Query& query) {
   }
   const auto* asked = std::get_if<PartQuery>(&query);
   if (asked == nullptr) return {};
-  const Result<PreparePart> part = ReadablePart(state, who, Decode<Question>(asked->bytes).value_or(Question()));
+  const Question question = Decode<Question>(asked->bytes).value_or(Question());
+  if (question.part.empty()) {
+    const bool waits = question.since != 0 && state.access.CheckAdmin(who).ok();
+    return waits ? Holds{{Hold::Of::kKeys, false, {}, std::string(1, '\0')}} : Holds();
+  }
+  const Result<PreparePart> part = ReadablePart(state, who, question);
   return part.ok() ? NeedsOf(state, *part, {}, true) : Holds();
 }
 

@@ -202,16 +202,49 @@ TEST_F(ParticipantTest, OutcomesGoAlikeWhateverIsFlushedAndTheirIdsAreExpired) {
   for (std::uint64_t i = 1; i <= 5'000; ++i) {
     run(i * 7 % 5'000 + 1);
     if (i % 1'500 == 0) flushing.Flush();
+    if (i % 3'100 == 0) flushing->participant().outcomes().Shed();
   }
   EXPECT_EQ(run(8).revision, 5'001) << "a repeat";
   both(ForgetOutcomes{4'500});
   EXPECT_LT(flushing->participant().outcomes().oldest_ms(), 2'500U) << "a part at a time";
   both(ForgetOutcomes{4'500});
+  flushing.Flush();
+  flushing->participant().outcomes().Shed();
   both(ForgetOutcomes{4'500});
   EXPECT_EQ(flushing->participant().outcomes().oldest_ms(), 4'500U);
   EXPECT_THAT(run(4'499).status.message(), HasSubstr("expired"));
   EXPECT_EQ(run(4'500).revision, 5'001);
   EXPECT_EQ(flushing->StateHash(), flushing.WalkedHash());
+}
+
+TEST_F(ParticipantTest, OutcomesFillTheirQuotaThroughAStartUntilTheyAreForgotten) {
+  m_.Put("k", std::string(1'000, 'v'));
+  const auto reading = [](const Terms& terms) { return PartOf(terms, Doing({RangeRequest{"k", ""}})); };
+  const auto meets = [&](const Terms& terms) { return m_->participant().MeetsOutcomeQuota(reading(terms), 2'000); };
+  for (const std::uint64_t number : {1, 2}) {
+    EXPECT_FALSE(meets(TermsOf(3)));
+    Voted(reading(TermsOf(number, Way::kAlone)));
+  }
+  const std::uint64_t bytes = m_->participant().outcomes().bytes();
+  m_.Reopen();
+  EXPECT_EQ(m_->participant().outcomes().bytes(), bytes);
+  EXPECT_TRUE(meets(TermsOf(3)));
+  Terms unkept = TermsOf(3);
+  unkept.made_ms = 0;
+  EXPECT_FALSE(meets(unkept));
+  Do(ForgetOutcomes{3});
+  EXPECT_EQ(m_->participant().outcomes().bytes(), 0U);
+}
+
+TEST_F(ParticipantTest, ASnapshotsQuestionWaitsForThoseThatWrite) {
+  const auto obstacles = [this](const Question& question) {
+    return m_->participant().ObstaclesOf(ServerIdentity(), PartQuery{Encode(question)});
+  };
+  Prepare(1, {RangeRequest{"r", ""}});
+  Prepare(2, {PutOf("w")});
+  Prepare(3, {DeleteRangeRequest{"x", "y"}});
+  EXPECT_THAT(obstacles({.since = 1}), testing::ElementsAre(TermsOf(2).attempt, TermsOf(3).attempt));
+  EXPECT_THAT(obstacles({}), testing::IsEmpty());
 }
 
 TEST_F(ParticipantTest, ItsRowsAndStepsNeverChange) {

@@ -28,6 +28,11 @@ inline Status PartReadsTooMuch() {
   return Make(Reason::kReadsTooMuch, StatusCode::kResourceExhausted,
               "quorate: a transaction reads at most 16 MiB of one space");
 }
+inline Status OutcomesOverQuota() {
+  return Make(Reason::kNoSpace, StatusCode::kResourceExhausted,
+              "quorate: what is kept to answer repeated transactions fills the quota: raise that, or wait until "
+              "they are two hours old");
+}
 inline Status NoPartMessage() {
   return Status::InvalidArgument("quorate: that is no message of a transaction");
 }

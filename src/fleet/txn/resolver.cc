@@ -60,6 +60,8 @@ void Resolver::Tick() {
     host::GroupHost& host = *HostOf(group);
     past.push_front(host.machine().applied());
     past.resize(kLeftOverTicks + 1);
+    // Memory keeps a few outcomes of a space that works, but there may be thousands of spaces.
+    if (past.front() == past.back()) host.machine().participant().outcomes().Shed();
     if (!host.backend().Leads() || (QUORATE_BUG(across_sleeper_resolves_nothing) && host.backend().asleep())) continue;
     Sweep(group, host.machine().participant(), past);
     ForgetOutcomes(group, kForgetEveryMs);

@@ -1,5 +1,5 @@
 // Resolver: in the spaces that this node leads, asleep or not, it ends the attempts that have been lying there, and has
-// old outcomes forgotten. It looks at no space that has neither.
+// old outcomes forgotten. Copies that rest keep none of those in memory. It looks at no space that has neither.
 //
 // Owned by Transactions. Thread rule: the home thread. Its clock decides only how soon.
 #pragma once

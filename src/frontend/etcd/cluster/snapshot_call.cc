@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "coord/txn/messages.h"
 #include "etcd/rpc.pb.h"
 #include "frontend/etcd/errors.h"
 
@@ -15,11 +16,21 @@ constexpr std::size_t kBlobBytes = 32 << 10;  // etcd's
 }  // namespace
 
 void SnapshotCall::OnMessage(std::string_view message) {
-  if (call_ == nullptr || download_ != nullptr) return;
+  if (call_ == nullptr || std::exchange(asked_, true)) return;
   etcdserverpb::SnapshotRequest request;
   if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
     return End(MalformedRequest(request.GetTypeName()));
   }
+  // A transaction across spaces is answered before it has written. One that does not end in time is no reason to
+  // refuse: a snapshot is needed most where there is no quorum.
+  wiring_.backend.Read({call_->deadline_ns(), coord::ServerIdentity()},
+                       coord::PartQuery{coord::across::Encode(coord::across::Question{.since = 1})},
+                       [this, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::Answer>&) {
+                         if (!alive.expired() && call_ != nullptr) Open();
+                       });
+}
+
+void SnapshotCall::Open() {
   const auto format = call_->metadata(kOursHeader) ? coord::SnapshotFormat::kOurs : coord::SnapshotFormat::kEtcd;
   Result<std::unique_ptr<coord::SnapshotDownload>> download = wiring_.backend.OpenSnapshot(format);
   if (!download.ok()) return End(download.status());
@@ -28,7 +39,7 @@ void SnapshotCall::OnMessage(std::string_view message) {
 }
 
 void SnapshotCall::OnHalfClose() {
-  if (call_ != nullptr && download_ == nullptr) End(MissingRequest());
+  if (call_ != nullptr && !asked_) End(MissingRequest());
 }
 
 void SnapshotCall::OnDone() {

@@ -28,6 +28,7 @@ class SnapshotCall final : public net::CallHandler {
   void OnDone() override;
 
  private:
+  void Open();
   void ReadNext();
   void OnPiece(const Result<coord::SnapshotDownload::Piece>& piece);
   void End(const Status& status);
@@ -35,8 +36,10 @@ class SnapshotCall final : public net::CallHandler {
   const Wiring& wiring_;
   net::ServerCall* call_;  // null once the call is over
   std::unique_ptr<coord::SnapshotDownload> download_;
+  bool asked_ = false;
   bool reading_ = false;
   std::uint64_t sent_bytes_ = 0;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
 }  // namespace quorate::frontend::etcd
