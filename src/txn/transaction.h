@@ -34,6 +34,7 @@ struct Transaction {
   bool revisions = false;         // the answer waits until all spaces have written
   bool classic = false;           // two rounds, and it blocks while the node that was asked is away
   std::uint64_t deadline_ns = 0;  // of the monotonic clock; 0 = in 7 s
+  std::uint64_t reads_bytes = 0;  // about what its parts will answer
 };
 
 struct PartAnswer {

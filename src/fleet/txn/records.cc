@@ -3,9 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/prefix.h"
-#include "coord/plan.h"
-#include "coord/txn/hold_index.h"
 #include "txn/fields.h"
 
 namespace quorate::fleet::across {
@@ -63,15 +60,9 @@ Status CheckUnderRecord(const Order& order) {
     if (!share.part.request->failure.empty())
       return Status::InvalidArgument("quorate: with databases, compares that fail abort: there is no `failure`");
   }
+  // What is held in the ledger's space could keep out the very decision that frees it.
   if (order.terms.groups.front() != coord::kFleetGroup) return {};
-  coord::Touches touches;
-  AddTouches(order.shares.front().part, &touches);
-  const std::string ledger(txn::kLedgerPrefix);
-  for (const coord::Touch& touch : touches) {
-    if (!Overlap(touch.key, touch.end, ledger, PrefixEnd(ledger))) continue;
-    return Status::InvalidArgument("quorate: it would hold keys below " + ledger + ", where it is to be decided");
-  }
-  return {};
+  return Status::InvalidArgument("quorate: the keys of default go with Decide");
 }
 
 // One space after the other, since none can let go for another's sake.
@@ -101,8 +92,11 @@ coord::TxnRequest RequestOf(const txn::StoreTransaction& asked) {
                                 {}});
   }
   for (const txn::Write& write : asked.writes) {
-    request.success.push_back(write.value ? coord::RequestOp(coord::PutRequest{write.key, Bytes(*write.value)})
-                                          : coord::DeleteRangeRequest{write.key, {}});
+    if (write.value) {
+      request.success.emplace_back(coord::PutRequest{write.key, Bytes(*write.value)});
+    } else {
+      request.success.emplace_back(coord::DeleteRangeRequest{write.key, {}});
+    }
   }
   return request;
 }

@@ -61,7 +61,7 @@ class Asking final : public Proceeding {
     if (repeats_ == votes_.size()) return order.Answer(votes_);
     if (yeses_ == votes_.size() && (IsCommitted(outcome) || BranchIsRefused())) {
       awaits_revisions_ = IsCommitted(outcome) && order.revisions && order.writes;
-      if (!awaits_revisions_) order.Answer(votes_);
+      if (!awaits_revisions_) order.Answer(std::exchange(votes_, {}));  // finishing may take long, and needs none
       return;
     }
     // What has committed without its votes being heard is told by the next attempt, as a repeat.

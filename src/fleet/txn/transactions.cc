@@ -1,9 +1,11 @@
 #include "fleet/txn/transactions.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "fleet/fleet.h"
+#include "fleet/remote/share.h"
 #include "fleet/txn/gate.h"
 #include "fleet/txn/records.h"
 #include "fleet/txn/resolver.h"
@@ -11,7 +13,15 @@
 namespace quorate::fleet {
 namespace {
 
-constexpr std::size_t kOrdersMax = 8'192;
+constexpr std::uint64_t kOrdersBytesMax = 1 << 30;
+constexpr std::uint64_t kOrderBytes = 64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
+
+// No single one shuts all others out.
+std::uint64_t WeightOfOrder(const across::Order& order, std::uint64_t reads_bytes) {
+  std::uint64_t bytes = kOrderBytes + reads_bytes;
+  for (const across::Order::Share& share : order.shares) bytes += 2 * share.encoded.size();
+  return std::min(bytes, kOrdersBytesMax / 4);
+}
 
 txn::HeldPart DescribeHeld(const across::Desk& desk, GroupId group, const across::Held& held) {
   const across::Terms& terms = held.terms;
@@ -26,6 +36,8 @@ txn::HeldPart DescribeHeld(const across::Desk& desk, GroupId group, const across
 }  // namespace
 
 struct Transactions::Parts {
+  using Shares = std::map<std::vector<GroupId>, remote::Share>;
+
   Parts(Fleet& fleet, coord::Spaces& spaces) : desk(fleet.site(), spaces), resolver(desk, outbox, fleet.copies()) {}
 
   void TickLater() {
@@ -37,22 +49,36 @@ struct Transactions::Parts {
     });
   }
 
+  // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
   across::OrderPtr Take(txn::Transaction transaction, Answered done) {
-    ++orders;
-    across::OrderPtr order = across::Order::Take(desk, outbox, std::move(transaction),
-                                                 [this, done = std::move(done)](Result<txn::TransactionAnswer> answer) {
-                                                   --orders;
-                                                   done(std::move(answer));
-                                                 });
-    if (order == nullptr || orders <= kOrdersMax) return order;
-    order->Fail(coord::errors::TooManyRequests());
-    return nullptr;
+    const std::uint64_t reads_bytes = transaction.reads_bytes;
+    across::OrderPtr order = across::Order::Take(desk, outbox, std::move(transaction), std::move(done));
+    if (order == nullptr) return nullptr;
+    const std::uint64_t bytes = WeightOfOrder(*order, reads_bytes);
+    const auto share = shares.try_emplace(order->terms.groups, room).first;
+    if (!share->second.Has(bytes)) {
+      Give(share, 0);
+      order->Fail(coord::errors::TooManyRequests());
+      return nullptr;
+    }
+    share->second.Take(bytes);
+    order->done = [this, share, bytes, tell = std::move(order->done)](Result<txn::TransactionAnswer> answer) {
+      Give(share, bytes);
+      tell(std::move(answer));
+    };
+    return order;
+  }
+
+  void Give(Shares::iterator share, std::uint64_t bytes) {
+    share->second.Give(bytes);
+    if (share->second.own() == 0) shares.erase(share);
   }
 
   across::Desk desk;
   across::Outbox outbox{desk};
   across::Resolver resolver;
-  std::size_t orders = 0;  // without an answer
+  remote::Pool room{kOrdersBytesMax};  // of the orders without an answer
+  Shares shares;
 };
 
 Transactions::Transactions(Fleet& fleet, coord::Spaces& spaces) : parts_(std::make_unique<Parts>(fleet, spaces)) {
@@ -65,11 +91,9 @@ void Transactions::Run(txn::Transaction transaction, Answered done) {
   if (const auto order = parts_->Take(std::move(transaction), std::move(done))) across::Run(order);
 }
 
-void Transactions::Prepare(const txn::RecordName& record, std::vector<txn::Part> parts, std::uint64_t deadline_ns,
-                           Answered done) {
-  const auto order =
-      parts_->Take({.id = record.id, .parts = std::move(parts), .deadline_ns = deadline_ns}, std::move(done));
-  if (order != nullptr) across::PrepareUnder(record, order);
+void Transactions::Prepare(const txn::RecordName& record, txn::Transaction transaction, Answered done) {
+  transaction.id = record.id;
+  if (const auto order = parts_->Take(std::move(transaction), std::move(done))) across::PrepareUnder(record, order);
 }
 
 void Transactions::Finish(const txn::RecordName& record, std::vector<GroupId> groups,
@@ -77,11 +101,11 @@ void Transactions::Finish(const txn::RecordName& record, std::vector<GroupId> gr
   across::FinishUnder(parts_->desk, parts_->outbox, record, std::move(groups), std::move(done));
 }
 
-void Transactions::List(std::function<void(txn::HeldParts)> done) {
+void Transactions::List(std::optional<GroupId> only, std::function<void(txn::HeldParts)> done) {
   across::Desk& desk = parts_->desk;
-  std::vector<GroupId> groups{coord::kFleetGroup};
+  std::vector<GroupId> groups{only.value_or(coord::kFleetGroup)};
   for (const auto& [group, space] : desk.site.table().all()) {
-    if (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kClosing)
+    if (!only && (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kClosing))
       groups.push_back(group);
   }
   const auto all = std::make_shared<txn::HeldParts>();

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/result.h"
@@ -44,20 +45,21 @@ class Transactions {
   Transactions& operator=(const Transactions&) = delete;
 
   // After an error of which coord::MayHaveHappened, the same id tells; after any other this call has changed nothing.
-  // ALREADY_EXISTS: the id was used for something else. The number of operations and bytes is the caller's to bound.
+  // ALREADY_EXISTS: the id was used for something else. The number of operations and bytes is the caller's to bound;
+  // the node bounds all together, and those of one set of spaces take no more than they leave to the others.
   void Run(txn::Transaction transaction, Answered done);
 
   // ---- with databases. Both may be repeated, at any node.
   // Has the parts hold their keys until the record, which must be open, has an outcome. They have no `failure`. Unless
   // the answer is `succeeded`, the caller must abort the record.
-  void Prepare(const txn::RecordName& record, std::vector<txn::Part> parts, std::uint64_t deadline_ns, Answered done);
+  void Prepare(const txn::RecordName& record, txn::Transaction transaction, Answered done);
   // Reads the record's outcome, and carries it out in these spaces; kOpen and kExpired: nothing was done. It needs no
   // rights: the spaces do the same by themselves a second later, and abort a record that is past its limit.
   void Finish(const txn::RecordName& record, std::vector<GroupId> groups,
               std::function<void(Result<txn::Outcome>)> done);
 
-  // Of all spaces, also those without a quorum. In the server's name: it shows keys.
-  void List(std::function<void(txn::HeldParts)> done);
+  // Of one space, or else of all; also of those without a quorum. In the server's name: it shows keys.
+  void List(std::optional<GroupId> only, std::function<void(txn::HeldParts)> done);
   const TransactionCounts& counts() const;
 
   // ---- backups: close, pin each space behind a read barrier, open.

@@ -10,6 +10,7 @@
 #include "frontend/etcd/transactions/across_calls.h"
 #include "server/metrics/exposition.h"
 #include "server/spaces/across_messages.h"
+#include "server/spaces/across_weights.h"
 #include "server/spaces/messages.h"
 #include "txn/names.h"
 
@@ -17,6 +18,8 @@ namespace quorate::server::spaces {
 namespace {
 
 constexpr std::uint64_t kAcrossPatienceNs = 7'000'000'000;  // then the caller had better ask another member
+constexpr std::uint64_t kWeighingNs = 1'000'000'000;
+constexpr std::uint64_t kUnreservedBytesMax = 16 << 10;
 
 // One call, until its answer.
 struct AcrossAsking {
@@ -24,10 +27,12 @@ struct AcrossAsking {
   NamedGroup own;
   bool bound = false;
   std::string certificate;
+  std::uint64_t reserved = 0;
   std::function<void(Result<std::string>)> answer;
   std::vector<NamedGroup> spaces = {};  // that it names
   std::size_t resolved = 0;
   google::protobuf::RepeatedPtrField<v1::Part> parts = {};
+  txn::Transaction transaction = {};  // that is made of them
 };
 
 Result<txn::RecordName> RecordOf(const AcrossAsking& call, const std::string& id, std::uint32_t attempt) {
@@ -72,33 +77,26 @@ class AcrossService::Impl {
         return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
       }
       NamedGroup own{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, asked.own};
-      (this->*answer)(request,
-                      std::make_shared<AcrossAsking>(AcrossAsking{context, std::move(own), asked.bound,
-                                                                  std::string(asked.certificate), std::move(done)}));
+      (this->*answer)(request, std::make_shared<AcrossAsking>(AcrossAsking{context, std::move(own), asked.bound,
+                                                                           std::string(asked.certificate),
+                                                                           asked.reserved, std::move(done)}));
     };
     fleet_.site().first_group.backend().ServeCalls(method, take);
   }
 
   void Run(v1::RunRequest& request, const Call& call) {
-    txn::Transaction transaction{request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
+    call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
     call->parts.Swap(request.mutable_parts());
-    TakeParts(call, [this, call, transaction = std::move(transaction)](std::vector<txn::Part> parts) mutable {
-      transaction.parts = std::move(parts);
-      transactions_.Run(std::move(transaction), Telling(call));
-    });
+    TakeParts(call, [this, call] { transactions_.Run(std::move(call->transaction), Telling(call)); });
   }
 
   void Prepare(v1::PrepareRequest& request, const Call& call) {
     const Result<txn::RecordName> record = RecordOf(*call, request.id(), request.attempt());
     if (!record.ok()) return call->answer(record.status());
+    call->transaction.deadline_ns = DeadlineOf(*call);
     call->parts.Swap(request.mutable_parts());
-    TakeParts(call, [this, call, record](std::vector<txn::Part> parts) {
-      // What is held in the ledger's space could keep out the very decision that frees it.
-      if (std::ranges::count(parts, coord::kFleetGroup, &txn::Part::group) != 0) {
-        return call->answer(Status::InvalidArgument("quorate: the keys of default go with Decide"));
-      }
-      transactions_.Prepare(*record, std::move(parts), DeadlineOf(*call), Telling(call));
-    });
+    TakeParts(call,
+              [this, call, record] { transactions_.Prepare(*record, std::move(call->transaction), Telling(call)); });
   }
 
   void Finish(v1::FinishRequest& request, const Call& call) {
@@ -118,19 +116,15 @@ class AcrossService::Impl {
   }
 
   void ListHeld(v1::ListHeldRequest& /*request*/, const Call& call) {
-    transactions_.List([this, call](txn::HeldParts held) {
-      const auto hidden = [&own = call->own](const std::string& space) {
-        return own.group != coord::kFleetGroup && space != own.name;
-      };
+    const bool all = call->own.group == coord::kFleetGroup;
+    transactions_.List(all ? std::nullopt : std::optional(call->own.group), [this, call, all](txn::HeldParts held) {
       const fleet::Nodes nodes = fleet_.keeper().nodes();
       v1::ListHeldResponse response;
       for (txn::HeldPart& part : held.parts) {
-        if (hidden(part.space)) continue;
-        std::erase_if(part.spaces, hidden);
+        if (!all) part.spaces = {part.space};
         v1::HeldPart& shown = *response.add_parts() = HeldPartOf(part);
         shown.set_asked(NameOfNode(nodes, part.asked));
       }
-      std::erase_if(held.unheard, hidden);
       for (const std::string& space : held.unheard) response.add_unheard(space);
       call->answer(response.SerializeAsString());
     });
@@ -159,10 +153,10 @@ class AcrossService::Impl {
     });
   }
 
-  void TakeParts(const Call& call, std::function<void(std::vector<txn::Part>)> then) {
+  void TakeParts(const Call& call, std::function<void()> then) {
     for (const v1::Part& part : call->parts) call->spaces.push_back({part.space(), {}});
-    Resolve(call, [this, call, then = std::move(then)] {
-      std::vector<txn::Part> parts;
+    Resolve(call, [this, call, then = std::move(then)]() mutable {
+      std::vector<txn::Part>& parts = call->transaction.parts;
       parts.reserve(call->spaces.size());
       for (v1::Part& wire : call->parts) {
         Result<txn::Part> part = TakePart(wire, call->spaces[parts.size()], wiring_.options.max_txn_operations);
@@ -170,8 +164,19 @@ class AcrossService::Impl {
         part->who = WhoAsks(*call, *part, wire.token());
         parts.push_back(*std::move(part));
       }
-      then(std::move(parts));
+      WhenAnswerFits(call, std::move(then));
     });
+  }
+
+  void WhenAnswerFits(const Call& call, std::function<void()> then) {
+    txn::Transaction& transaction = call->transaction;
+    transaction.reads_bytes = call->reserved;
+    if (call->reserved != 0) return then();
+    WeighReads(spaces_, transaction.parts, std::min(transaction.deadline_ns, fleet_.site().now_ns() + kWeighingNs),
+               [call, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](std::uint64_t bytes) {
+                 if (alive.expired()) return;
+                 bytes > kUnreservedBytesMax ? call->answer(frontend::etcd::WantRoom(bytes)) : then();
+               });
   }
 
   coord::Credential WhoAsks(const AcrossAsking& call, const txn::Part& part, const std::string& token) {
@@ -202,6 +207,7 @@ class AcrossService::Impl {
   fleet::Transactions& transactions_;
   const frontend::etcd::Wiring wiring_;
   const std::unique_ptr<frontend::etcd::TokenProvider> tokens_ = frontend::etcd::MakeTokens(wiring_);
+  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
 AcrossService::AcrossService(fleet::Fleet& fleet, coord::Spaces& spaces, fleet::Transactions& transactions,

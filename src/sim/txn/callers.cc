@@ -93,7 +93,8 @@ void Callers::UnderRecord(const txn::Transaction& transaction, const Told& told)
   };
   const auto prepare = [=, this](const Told& then) {
     AtAnyNode([=](Member& member) {
-      member.spaces().transactions().Prepare(record, transaction.parts, member.Within(kSecond).deadline_ns, then);
+      member.spaces().transactions().Prepare(
+          record, {.id = {}, .parts = transaction.parts, .deadline_ns = member.Within(kSecond).deadline_ns}, then);
     });
   };
   AskLedger(txn::Begin({}, {record.id, {}, wall_ms_, wall_ms_ + random.Below(3'000)}).next(), [=, this](bool) {

@@ -11,6 +11,24 @@
 namespace quorate::frontend::etcd {
 namespace {
 
+constexpr char kWantsRoom = 0;  // no message of protobuf begins so
+
+// `asked` lacks its last field.
+void AskNode(coord::Backend& node, const char* method, std::string asked, std::uint64_t reserved, const Reply& reply) {
+  const auto size = reserved > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
+  reply.WhenRoom(size, [&node, method, asked = std::move(asked), reserved, reply]() mutable {
+    reply.Reserve(reserved);
+    Writer out(asked.size() + sizeof reserved);
+    out.PutRaw(asked);
+    out.Put64(reserved);
+    ReadThen<std::string>(node, coord::NodeCall{method, std::move(out).Take()}, reply,
+                          [&node, method, asked = std::move(asked), reply](std::string answer, Revision) {
+                            if (!answer.starts_with(kWantsRoom)) return reply.SendEncoded(std::move(answer));
+                            AskNode(node, method, asked, Reader(std::string_view(answer).substr(1)).Get64(), reply);
+                          });
+  });
+}
+
 void AskAcross(const char* method, const Wiring& wiring, std::string_view message, const Reply& reply) {
   const Options& options = wiring.options;
   if (message.size() > options.max_request_bytes) return reply.Fail(RequestTooLarge());
@@ -25,12 +43,7 @@ void AskAcross(const char* method, const Wiring& wiring, std::string_view messag
   out.PutBool(options.bound);
   out.PutBytes(options.auth.certificate_names ? reply.certificate_name() : "");
   out.PutBytes(message);
-  coord::Backend& node = options.node == nullptr ? wiring.backend : *options.node;
-  reply.WhenRoom(
-      net::AnswerSize::kLarge, [&node, reply, call = coord::NodeCall{method, std::move(out).Take()}]() mutable {
-        ReadThen<std::string>(node, std::move(call), reply,
-                              [reply](std::string answer, Revision) { reply.SendEncoded(std::move(answer)); });
-      });
+  AskNode(options.node == nullptr ? wiring.backend : *options.node, method, std::move(out).Take(), 0, reply);
 }
 
 void RunAcross(Services& services, std::string_view message, const Reply& reply) {
@@ -41,7 +54,14 @@ void RunAcross(Services& services, std::string_view message, const Reply& reply)
 
 AcrossCall ReadAcrossCall(std::string_view node_call) {
   Reader in(node_call);
-  return {in.GetId<GroupId>(), in.GetBool(), in.GetBytes(), in.GetBytes()};
+  return {in.GetId<GroupId>(), in.GetBool(), in.GetBytes(), in.GetBytes(), in.Get64()};
+}
+
+std::string WantRoom(std::uint64_t bytes) {
+  Writer out;
+  out.Put8(kWantsRoom);
+  out.Put64(bytes);
+  return std::move(out).Take();
 }
 
 std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&) {
@@ -65,7 +85,9 @@ void FinishSpaces(Services& services, std::string_view message, const Reply& rep
 }
 
 void ListHeldParts(Services& services, std::string_view message, const Reply& reply) {
-  AskAcross("Transactions/ListHeld", services.wiring, message, reply);
+  reply.WhenRoom(net::AnswerSize::kLarge, [&services, kept = std::string(message), reply] {
+    AskAcross("Transactions/ListHeld", services.wiring, kept, reply);
+  });
 }
 
 }  // namespace quorate::frontend::etcd

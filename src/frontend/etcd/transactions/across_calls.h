@@ -4,7 +4,9 @@
 // Called by EtcdFrontend. Thread rule: the reactor's thread.
 #pragma once
 
+#include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "frontend/etcd/calls/unary_call.h"
@@ -16,8 +18,11 @@ struct AcrossCall {
   bool bound = false;            // it may reach no other
   std::string_view certificate;  // its common name, where that names users
   std::string_view message;
+  std::uint64_t reserved = 0;  // of its connection, for the answer
 };
 AcrossCall ReadAcrossCall(std::string_view node_call);
+// In the place of an answer that would be large. It is asked again when its client has taken enough of former ones.
+std::string WantRoom(std::uint64_t bytes);
 
 // Anybody may ask: each part is judged by its space, with its own token.
 std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&);
