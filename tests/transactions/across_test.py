@@ -18,6 +18,7 @@ from certificates import Ca
 from cluster import Proxy
 
 CHEAP_HASHES = ["--bcrypt-cost", "4"]
+HURRIED = {"Grpc-Timeout": "300m"}
 
 
 @functools.cache
@@ -176,6 +177,82 @@ def a_read_that_has_waited_sees_no_write_without_the_transaction_before_it():
     assert seen == [[True, True]] * 3, seen
 
 
+def a_backup_lets_a_transaction_with_databases_reach_its_later_spaces():
+    bank = shared()
+    earlier, middle, _ = sorted(SPACES, key=lambda name: int(bank.transact(part(name))["parts"][0]["space_id"]))
+    first = bank.hold(part(middle, put("gate", 1)))
+    name = bank.ask("dtx/begin", {"id": new_id(), "limit_ms": 3_600_000})["id"]
+
+    def prepare():
+        vote = bank.once("dtx/prepare", {"id": name, "parts": [part(space, put("gate", 2)) for space in SPACES]})
+        return (vote.get("succeeded") or "wait for a backup" in vote["message"]) and vote
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        second = pool.submit(wait_for, "the votes", prepare)
+        wait_for("its first vote", lambda: any(held["space"] == earlier for held in bank.call("dtx/held").get("parts", [])))
+        pin = pool.submit(bank.quorate, "snapshot", "save", bank.directory / "all.snap", "--all-spaces")
+        wait_for("the gate", lambda: "wait for a backup" in bank.once(
+            "dtx/run", {"parts": [part(earlier, put("probe", 1)), part("default", put("probe", 1))]}, headers=HURRIED).get("message", ""))
+        bank.ask("dtx/abort", {"id": first})
+        vote = second.result()
+        assert bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT" and vote.get("succeeded"), vote
+        pin.result()
+    assert bank.read("gate") == ["2"] * 3
+
+
+def a_plain_snapshot_has_what_was_answered_and_not_yet_written():
+    bank = shared()
+
+    def saved_whole():
+        before = int(bank.put("eu", "saved", "")["header"]["revision"])
+        assert bank.ask("dtx/decide", {"id": bank.hold(part("eu", put("saved", 1)))})["outcome"] == "COMMIT"
+        bank.quorate("snapshot", "save", bank.directory / "eu.snap", "--space", "eu", at=bank.members[0])
+        status = subprocess.check_output([QUORATE, "snapshot", "status", bank.directory / "eu.snap", "--json"])
+        return json.loads(status)["revision"] > before
+    assert saved_whole() or saved_whole()  # a machine that stands still outlasts a snapshot's patience
+
+
+def kept_outcomes_have_a_quota_that_refuses_no_repeat_and_no_plain_write():
+    bank = shared()
+    bank.create("small", "--quota", "1MiB")
+    bank.wait_for_transactions("eu", "small")
+    bank.put("small", "k", "x" * 60_000)
+    parts, first = [part("eu", put("kept", 1)), part("small", get("k"), {"request_delete_range": {"key": b64("none")}})], new_id()
+    assert bank.transact(*parts, id=first)["succeeded"]
+    answers = [bank.transact(*parts) for _ in range(20)]
+    assert answers[15]["succeeded"], answers[15]
+    refused(answers[-1], "fills the quota")
+    for member in bank.members:
+        assert len(found(bank.transact(*parts, id=first, at=member))[1]["k"]) == 60_000
+    assert bank.put("small", "plain", "1") and bank.read("plain", ["eu", "small"]) == [None, "1"]
+    bank.quorate("space", "update", "small", "--quota", "2MiB")
+    wait_for("the new quota", lambda: bank.transact(*parts).get("succeeded"))
+
+
+def those_that_wait_have_room_for_their_answers_and_leave_some_to_others():
+    bank = shared()
+    member = bank.members[0]
+    for name in ("eu", "us"):
+        bank.put(name, "heavy", "x" * 300_000)
+    held = bank.hold(part("eu", put("heavy", 1)))
+    keys = [{"request_range": {"key": b64("heavy"), "keys_only": True}}] * 120  # weighed as whole records
+    body = json.dumps({"parts": [part("eu", *keys), part("us", *keys)]})
+
+    def ask_and_leave():
+        with socket.create_connection(member.etcd.split(":")) as connection:
+            connection.sendall(f"POST /v3/dtx/run HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+            return any(member.metric("quorate_etcd_output_bytes") >= 64 << 20 for _ in range(5))
+    wait_for("room to be reserved", ask_and_leave)
+
+    def full():
+        ask_and_leave()
+        return "too many requests" in bank.once("dtx/run", {"parts": [part("eu", get("k")), part("us", get("k"))]}).get("message", "")
+    wait_for("their share to be used up", full)
+    assert bank.transact(part("eu", put("light", 1)), part("asia", put("light", 1)))["succeeded"]
+    bank.ask("dtx/abort", {"id": held})
+    bank.ask("dtx/finish", {"id": held, "spaces": ["eu"]})
+    assert wait_for("room again", lambda: found(bank.call("dtx/run", {"parts": [part("eu", get("heavy")), part("us")]})))[0]["heavy"]
+
+
 def guards_hold_for_transactions():
     bank = shared()
     bank.ask("locks/guard", {"name": "till", "prefix": b64("till/")}, space="us")
@@ -246,6 +323,8 @@ def a_file_of_steps_takes_several_spaces():
     bank.expect_steps(1, 'no space "mars"', erase + step("put", space="mars", key="k"))
     for text, words in ((step("put", space="", key="k"), ":5: that is no name"), (step("get", space="eu"), ":4: a get wants"),
                         (step("space", name="ue"), ":4: [[space]] wants"), (step("space", name="eu", user="ann"), "go together"),
+                        (step("compare", key="k", version=True), ":4: version and mod-revision are numbers"),
+                        (step("space", name="eu", user="ann", password_file=str(bank.directory)), "Is a directory"),
                         (step("statement", database="orders", sql="SELECT 1"), ":4: a statement wants --databases")):
         bank.expect_steps(2, words, erase + text)
     assert bank.read("file", [*SPACES, "default"]) == [*SPACES, "own"]
@@ -330,4 +409,7 @@ if __name__ == "__main__":
          plain_requests_wait_for_held_keys_and_are_told_for_whom, clients_that_never_come_back_leave_nothing, guards_hold_for_transactions,
          bad_requests_change_nothing, a_space_that_is_deleted_meanwhile_ends_what_it_has_begun, a_file_of_steps_takes_several_spaces,
          the_library_does_what_its_header_promises, each_space_has_its_own_users, a_signed_token_is_of_one_space_too,
-         a_certificate_is_of_the_space_that_it_names, a_read_that_has_waited_sees_no_write_without_the_transaction_before_it])
+         a_certificate_is_of_the_space_that_it_names, a_read_that_has_waited_sees_no_write_without_the_transaction_before_it,
+         a_backup_lets_a_transaction_with_databases_reach_its_later_spaces, a_plain_snapshot_has_what_was_answered_and_not_yet_written,
+         kept_outcomes_have_a_quota_that_refuses_no_repeat_and_no_plain_write,
+         those_that_wait_have_room_for_their_answers_and_leave_some_to_others])
