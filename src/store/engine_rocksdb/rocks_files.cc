@@ -3,6 +3,7 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/rate_limiter.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/table.h>
 
 #include <algorithm>
@@ -152,21 +153,26 @@ Status RocksFiles::SyncDirectory() {
   return FromRocks(directory->Fsync());
 }
 
+// Files that overlap nothing are taken in with the sequence number 0, and while a view of that number lives, RocksDB
+// 7.8's compactions drop all rows that have it. A file that comes under a view is counted: so the store leaves 0 here.
 Status RocksFiles::CheckFormat() {
   const std::string prefix = RowPrefix(GroupId(), 0);
   std::string format;
   const rocksdb::Status status = db_->Get({}, RowKey(prefix, Table::kLocal, kFormatKey), &format);
-  if (status.IsNotFound()) {
-    const Bytes first(std::string(1, kFormat));
-    IncomingFiles incoming(*this, /*narrow=*/true);
-    incoming.TurnTo(prefix);
-    incoming.Add(Table::kLocal, kFormatKey, &first);
-    return incoming.TakeIn();
+  const Bytes own(std::string(1, kFormat));
+  if (!status.IsNotFound()) {
+    RETURN_IF_ERROR(FromRocks(status));
+    if (format != own.view()) {
+      return Status::FailedPrecondition(
+          directory_ + " is of a newer format: start this member with the build that wrote it, or a newer one");
+    }
+    if (db_->GetLatestSequenceNumber() != 0) return {};
   }
-  RETURN_IF_ERROR(FromRocks(status));
-  if (format.size() == 1 && format[0] == kFormat) return {};
-  return Status::FailedPrecondition(
-      directory_ + " is of a newer format: start this member with the build that wrote it, or a newer one");
+  const rocksdb::ManagedSnapshot view(db_.get());
+  IncomingFiles incoming(*this, /*narrow=*/true);
+  incoming.TurnTo(prefix);
+  incoming.Add(Table::kLocal, kFormatKey, &own);
+  return incoming.TakeIn();
 }
 
 Status RocksFiles::TakeIn(const std::vector<std::string>& paths) {

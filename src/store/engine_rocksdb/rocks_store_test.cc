@@ -1,6 +1,8 @@
 // Many groups in one RocksStore.
 #include <gmock/gmock.h>
 
+#include <algorithm>
+#include <filesystem>
 #include <future>
 #include <vector>
 
@@ -84,6 +86,24 @@ TEST_F(RocksStoreTest, ADroppedGroupBeginsEmptyAndItsNeighboursStay) {
   CheckWhole(*Open(1)->Pin(), 5);
   CheckWhole(*Open(2)->Pin(), 1);
   CheckWhole(*Open(3)->Pin(), 5);
+}
+
+// As when a young node teaches a copy, or is backed up.
+TEST_F(RocksStoreTest, AViewOfTheFirstBatchOutlivesItsCompaction) {
+  const std::unique_ptr<Engine> engine = Open(2);
+  engine->Write([] { return BatchNumber(1); }, Awaited());
+  Await();
+  const std::shared_ptr<const EngineView> view = engine->Pin();
+  std::filesystem::path newest;
+  for (const auto& file : std::filesystem::directory_iterator(directory_.keyspace() + "/db")) {
+    if (file.path().extension() == ".sst") newest = std::max(newest, file.path());
+  }
+  for (LogIndex applied(2); std::filesystem::exists(newest); applied = applied.Next()) {
+    engine->Write([applied] { return EngineBatch{applied, {}, {}}; }, Awaited());
+    Await();
+  }
+  CheckWhole(*view, 1);
+  CheckWhole(*engine->Pin(), 1);
 }
 
 TEST_F(RocksStoreTest, AnEngineMayGoWhileItsWorkIsInThePool) {
