@@ -49,7 +49,6 @@ Status Copy::Start(Sinks sinks) {
   if (!host.ok()) return host.status();
   host_ = *std::move(host);
   steering_.emplace(site_, *this);
-  requests_ = Requests();
   links_.Start(&host_->group());
   for (const ReplicaId voter : spec_.voters) links_.Meet(voter);
   return Status::Ok();
@@ -146,9 +145,10 @@ std::uint64_t Copy::Requests() const {
   return status.applied.value + status.read_barriers;
 }
 
+// What it executes to catch up is no load.
 void Copy::Measure() {
-  const std::uint64_t before = std::exchange(requests_, Requests());
-  load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (requests_ - before);
+  const std::uint64_t before = std::exchange(requests_, serves() && host_->present().now() ? Requests() : 0);
+  load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (before == 0 || requests_ == 0 ? 0 : requests_ - before);
 }
 
 std::uint64_t Copy::load() const {
