@@ -158,19 +158,22 @@ void Admin::Update(const std::string& name, std::function<Status(coord::Space&)>
 }
 
 void Admin::Delete(const std::string& name, bool force, Done done) {
-  const auto close = [this, force](coord::Space& space) {
-    const bool serves = space.phase == coord::Space::Phase::kServing;
-    if (serves && !force && !MajorityIsHeard(space.voters, keeper_.nodes())) {
-      return Status::FailedPrecondition("quorate: most copies of space " + space.name +
-                                        " cannot be reached: only --force deletes it now");
+  using Phase = coord::Space::Phase;
+  const auto attempt = [this, name, force](const Done& ended) {
+    Result<coord::Space> space = Row(name);
+    if (!space.ok()) return ended(space.status());
+    if (space->phase == Phase::kPlanted) return site_.Erase(*space, ended);  // no node serves it
+    const bool serves = space->phase == Phase::kServing;
+    if (serves && !force && !MajorityIsHeard(space->voters, keeper_.nodes())) {
+      return ended(Status::FailedPrecondition("quorate: most copies of space " + name +
+                                              " cannot be reached: only --force deletes it now"));
     }
-    if (serves) ++space.generation;
-    const bool can_close = serves || space.phase == coord::Space::Phase::kClosing;
-    space.phase = can_close && !force ? coord::Space::Phase::kClosing : coord::Space::Phase::kForced;
-    space.ports.clear();
-    return Status::Ok();
+    if (serves) ++space->generation;
+    space->phase = force || space->phase == Phase::kForced ? Phase::kForced : Phase::kClosing;
+    space->ports.clear();
+    site_.Put(*std::move(space), ended);
   };
-  OnRow(name, close, std::move(done));
+  OnTable(attempt, std::move(done));
 }
 
 void Admin::MoveCopy(const std::string& name, const std::string& from, const std::string& to, Done done) {

@@ -9,6 +9,7 @@ namespace quorate::fleet {
 namespace {
 
 constexpr std::uint64_t kNsAMillisecond = 1'000'000;
+constexpr std::uint64_t kWiltsAfterMs = 30'000;  // a restore whose node is silent
 
 std::string NamesOf(const std::vector<ReplicaId>& copies, const Nodes& nodes) {
   std::string names;
@@ -16,6 +17,12 @@ std::string NamesOf(const std::vector<ReplicaId>& copies, const Nodes& nodes) {
     if (const NodeFacts* node = FindNode(nodes, copy)) names.append(names.empty() ? "" : ", ").append(node->name);
   }
   return names;
+}
+
+std::uint64_t SilentMs(const NodeFacts& node, const std::map<ReplicaId, std::uint64_t>& heard_ns,
+                       std::uint64_t now_ns) {
+  const auto heard = heard_ns.find(node.id);
+  return node.heard || heard == heard_ns.end() ? 0 : (now_ns - heard->second) / kNsAMillisecond;
 }
 
 }  // namespace
@@ -28,9 +35,7 @@ Nodes Keeper::Members() const {
     const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
     if (zone != policy.zones.end()) node.zone = zone->zone;
     node.draining = std::ranges::count(policy.draining, member.id) != 0;
-    const auto heard = heard_ns_.find(member.id);
-    node.dead = !node.heard && policy.replace_after_ms != 0 && heard != heard_ns_.end() &&
-                (site_.now_ns() - heard->second) / kNsAMillisecond >= policy.replace_after_ms;
+    node.dead = policy.replace_after_ms != 0 && SilentMs(node, heard_ns_, site_.now_ns()) >= policy.replace_after_ms;
   }
   return nodes;
 }
@@ -75,8 +80,15 @@ void Keeper::Pass() {
   Nodes all = nodes();
   std::size_t moving = Moving(all);
   for (const auto& [group, row] : site_.table().all()) {
-    if (row.phase == coord::Space::Phase::kForced || row.phase == coord::Space::Phase::kPlanted) {
-      PassOverRemoved(row, all);
+    if (row.phase == coord::Space::Phase::kForced) PassOverRemoved(row, all);
+    if (row.phase == coord::Space::Phase::kPlanted) {
+      const auto lost = [&](ReplicaId copy) {
+        const NodeFacts* node = FindNode(all, copy);
+        return node == nullptr || node->dead || SilentMs(*node, heard_ns_, site_.now_ns()) >= kWiltsAfterMs;
+      };
+      // It has served nobody, and must not replace a space when its node is back, long after the restore has failed.
+      if (std::ranges::all_of(row.wanted, lost)) site_.Erase(row, Await());
+      if (!MajorityIsHeard(row.wanted, all)) passed_changes_ = 0;  // time alone changes that
     }
     if (row.phase != coord::Space::Phase::kServing || moving >= site_.table().policy().moves_at_once) continue;
     if (!row.moving() && !MajorityIsHeard(row.voters, all)) continue;  // it could teach nobody

@@ -12,9 +12,8 @@ namespace {
 constexpr std::uint64_t kWiltsAfterNs = 30'000'000'000;
 constexpr std::size_t kSeedlingsMax = 8;
 constexpr std::uint64_t kCountedMax = std::uint64_t{1} << 62;  // of entries and ballots, which go on from there
-// Behind the name of a space that will replace another, and of one that was replaced. No other name has a dot.
+// Behind the name of a space that will replace another. No name that an operator gives has a dot.
 constexpr std::string_view kReplacing = ".new";
-constexpr std::string_view kReplaced = ".old-";
 
 // Rows from outside that do not open say nothing about the node's store, which would take them for its own damage.
 class Quarantine final : public store::Engine {
@@ -59,6 +58,10 @@ Status CheckPlanted(const coord::Machine& machine, std::uint32_t fleet_level) {
 }
 
 }  // namespace
+
+std::string ReplacedName(const std::string& name, GroupId group) {
+  return name + ".old-" + std::to_string(group.value);
+}
 
 struct Nursery::Seedling {
   CopySpec spec;
@@ -220,7 +223,7 @@ void Nursery::LetServe(coord::Space space, bool old_is_led) {
   };
   if (const coord::Space* named = site_.table().Named(space.name); named != nullptr && named->group != space.group) {
     coord::Space old = *named;
-    old.name.append(kReplaced).append(std::to_string(old.group.value));
+    old.name = ReplacedName(old.name, old.group);
     space.ports = std::exchange(old.ports, {});
     const bool serves = old.phase == coord::Space::Phase::kServing;
     if (serves) ++old.generation;

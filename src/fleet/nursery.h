@@ -12,11 +12,15 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "fleet/fleet.h"
 
 namespace quorate::fleet {
+
+// Under which a space that was replaced is listed until it is gone.
+std::string ReplacedName(const std::string& name, GroupId group);
 
 class Nursery {
  public:

@@ -2,9 +2,10 @@
 """A space from its creation to its deletion, and what operators are told of it."""
 import json
 import signal
+import subprocess
 import urllib.request
 
-from fleet import Cluster, CommandFailed, Fleet, b64, run, wait_for
+from fleet import QUORATE, Cluster, CommandFailed, Fleet, b64, run, wait_for
 
 
 def refused(fleet, words, *arguments, stdin=""):
@@ -62,6 +63,14 @@ def a_name_comes_again_and_nothing_else():
         fleet.put("a", "key", "old")
         for typed in ("", "b\n"):
             refused(fleet, "nothing was deleted", "space", "delete", "a", stdin=typed)
+        fleet.create("b")
+        with subprocess.Popen([QUORATE, "space", "delete", "b", "--endpoints", fleet.endpoints], text=True,
+                              stdin=subprocess.PIPE, stderr=subprocess.PIPE) as slow:
+            assert slow.stderr.readline().split() == ["space", "b"]
+            fleet.quorate("space", "delete", "b", "--confirm", "b")
+            wait_for("its name", lambda: fleet.quorate("space", "create", "b"))
+            assert "another space has that name" in slow.communicate("b\n")[1]
+        fleet.quorate("space", "delete", "b", "--confirm", "b")
         away = fleet.members[2]
         away.kill()
         wait_for("the deletion", lambda: not fleet.spaces() or fleet.quorate("space", "delete", "a", stdin="a\r\n") and False)
@@ -116,7 +125,7 @@ def mistakes_are_refused_in_words():
                                ("raft", "create b --protocol vr"), (":PORT", "create b --listen 80x"), ("no space", "describe b"),
                                ("keeps its protocol", "update a --protocol vr"), ("cluster's own", "delete default --confirm default"),
                                ("has a copy already", "move a --from n1 --to n1"), ("no other node", "node n1 --drain"),
-                               ("1 to 1000", "nodes --moves-at-once 0")):
+                               ("1 to 1000", "nodes --moves-at-once 0"), ("the nodes are n1", "node n9")):
             refused(fleet, words, "space", *command.split())
         for body in ({"name": "b", "copies": 4000000000}, {"name": "b", "quota_bytes": -1}, {"name": "b", "listen": ":1," * 100_000}, {"name": 5}):
             try:

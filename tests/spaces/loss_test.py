@@ -85,6 +85,22 @@ def after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_brok
         wait_for("the broken one to go", lambda: names(fleet) == ["lone", "shared"])
 
 
+def a_restore_whose_node_is_lost_frees_its_name():
+    with Fleet(3) as fleet:
+        lost, file = fleet.node("n3"), fleet.directory / "a.snap"
+        fleet.create("a", "--on", "n1")
+        fleet.quorate("space", "save", "a", file)
+        for name in ("a", "b"):
+            fleet.call("backups/plant", {"settings": {"name": name}, "replace": True}, at=lost)
+        lost.kill()
+        wait_for("its deletion", lambda: "b" not in names(fleet) or fleet.call("spaces/delete", {"name": "b", "confirm": "b"}) and False)
+        wait_for("the policy", lambda: fleet.quorate("space", "nodes", "--replace-after", "1s"))
+        wait_for("nothing to be left", lambda: names(fleet) == ["a"])
+        fleet.quorate("space", "restore", "a", file, "--replace", "--on", "n1,n2,n3")
+        assert names(fleet) == ["a"]  # the former one takes no more writes
+        wait_for("the doctor to miss a copy", lambda: "space a: fewer copies" in fleet.quorate("doctor", check=False).stdout)
+
+
 if __name__ == "__main__":
     run([a_space_goes_on_from_the_log_of_its_last_copy, a_recovered_cluster_keeps_the_spaces_of_its_survivor_and_names_the_others,
-         after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_broken])
+         after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_broken, a_restore_whose_node_is_lost_frees_its_name])

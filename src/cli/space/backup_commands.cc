@@ -17,6 +17,7 @@
 #include "cli/table.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "fleet/nursery.h"
 #include "server/restore/part.h"
 #include "server/restore/recover.h"
 #include "server/restore/restore_etcd.h"
@@ -214,7 +215,8 @@ class BackupCommand {
     Revision bump = found.state.newest ? 0 : server::kDefaultBump;
     if (found.settings.name() != name) ClearPorts(&found.settings);
     const v1::SpaceRequest& asked = arguments_.settings;
-    if (const Result<v1::SpaceInfo> present = spaces.Describe(name); present.ok()) {
+    const Result<v1::SpaceInfo> present = spaces.Describe(name);
+    if (present.ok()) {
       if (!replace)
         return {StatusCode::kAlreadyExists, "space " + name + " exists: take another name, or --replace it"};
       if (asked.has_listen() || asked.has_listen_zookeeper() || asked.has_listen_consul() || asked.has_listen_dns()) {
@@ -235,6 +237,12 @@ class BackupCommand {
     first.set_replace(replace);
     const Result<v1::SpaceInfo> space = Plant(spaces.client(), first, found.state, bump);
     if (!space.ok()) return space.status();
+    // Until it has closed, it takes writes through a node whose table is behind.
+    if (present.ok() && !present->leader().empty()) {
+      const std::string former = fleet::ReplacedName(name, GroupId(present->id()));
+      if (!spaces.AwaitEnd(former, present->id()))
+        std::fprintf(stderr, "The space that it replaces is still being deleted, as %s.\n", former.c_str());
+    }
     return spaces.Show(
         *space,
         "Space " + name + " serves on " + NodesOf(*space) + ": the state of revision " + std::to_string(old) +

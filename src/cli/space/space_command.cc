@@ -1,10 +1,8 @@
 #include "cli/space/space_command.h"
 
 #include <CLI/CLI.hpp>
-#include <chrono>
 #include <cstdio>
 #include <memory>
-#include <thread>
 
 #include "base/quantities.h"
 #include "cli/input.h"
@@ -37,18 +35,6 @@ Status ListSpaces(SpacesClient& spaces) {
   return list.ok() ? spaces.Show(*list, SpacesTable(*list)) : list.status();
 }
 
-// So that the next command can use the name.
-bool AwaitItsEnd(const v1::SpaceInfo& space, SpacesClient& spaces) {
-  constexpr int kLooksMax = 200;
-  for (int look = 0; look < kLooksMax; ++look) {
-    const Result<v1::SpaceInfo> now = spaces.Describe(space.settings().name());
-    if (!now.ok()) return now.status().code() == StatusCode::kNotFound;
-    if (now->id() != space.id()) return true;
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
-  return false;
-}
-
 Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
   const Result<v1::SpaceInfo> space = spaces.Describe(request.name());
   if (!space.ok()) return space.status();
@@ -57,10 +43,14 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
                  "%s\nThis deletes the space with all its keys and users. Type its name: ", SpaceText(*space).c_str());
     const std::optional<Result<std::string>> typed = ReadLine();
     if (typed && typed->ok()) request.set_confirm(std::string(Trim(**typed)));
+    const Result<v1::SpaceInfo> now = spaces.Describe(request.name());
+    if (!now.ok()) return now.status();
+    if (now->id() != space->id())
+      return Status::FailedPrecondition("nothing was deleted: another space has that name now");
   }
   v1::SpaceResponse left;
   RETURN_IF_ERROR(spaces.Write("Delete", request, &left));
-  if (!AwaitItsEnd(*space, spaces)) {
+  if (!spaces.AwaitEnd(request.name(), space->id())) {  // so that the next command can use the name
     const char* until =
         request.force() ? "all its nodes were heard, or removed" : "it is saved and its transactions have ended";
     return spaces.Show(left,

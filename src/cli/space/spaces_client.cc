@@ -1,8 +1,10 @@
 #include "cli/space/spaces_client.h"
 
 #include <CLI/CLI.hpp>
+#include <chrono>
 #include <cstdio>
 #include <memory>
+#include <thread>
 #include <utility>
 
 #include "frontend/json/writer.h"
@@ -49,6 +51,17 @@ Result<v1::ListSpacesResponse> SpacesClient::List() {
   v1::ListSpacesResponse response;
   RETURN_IF_ERROR(Read("List", request, &response));
   return response;
+}
+
+bool SpacesClient::AwaitEnd(const std::string& name, std::uint64_t id) {
+  constexpr int kLooksMax = 200;
+  for (int look = 0; look < kLooksMax; ++look) {
+    const Result<v1::SpaceInfo> now = Describe(name);
+    if (!now.ok()) return now.status().code() == StatusCode::kNotFound;
+    if (now->id() != id) return true;
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+  return false;
 }
 
 Status SpacesClient::Show(const google::protobuf::Message& message, const std::string& text) const {

@@ -2,6 +2,7 @@
 // be. Thread rule: one thread.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 
@@ -19,6 +20,8 @@ class SpacesClient {
   Status Write(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
   Result<v1::SpaceInfo> Describe(const std::string& name);
   Result<v1::ListSpacesResponse> List();
+  // Until the space `id` no longer has that name. False: it still has it after ten seconds, or nobody tells.
+  bool AwaitEnd(const std::string& name, std::uint64_t id);
   // With --json the message as the gateway writes it, else the text.
   Status Show(const google::protobuf::Message& message, const std::string& text) const;
 

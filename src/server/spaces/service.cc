@@ -16,7 +16,7 @@ Status ChangePolicy(const v1::FleetPolicyRequest& asked, coord::FleetPolicy& pol
   if (policy.moves_at_once == 0 || policy.moves_at_once > kMovesMax) {
     return Status::InvalidArgument("quorate: 1 to " + std::to_string(kMovesMax) + " spaces may move at once");
   }
-  if (!asked.has_zone() && !asked.has_drain()) return Status::Ok();
+  if (asked.node().empty() && !asked.has_zone() && !asked.has_drain()) return Status::Ok();
   RETURN_IF_ERROR(fleet::NodeNamed(nodes, asked.node()).status());
   if (!asked.has_zone()) return Status::Ok();
   std::erase_if(policy.zones, [&](const coord::NodeZone& one) { return one.node == asked.node(); });

@@ -1,5 +1,6 @@
 // See overview.h.
 #include <algorithm>
+#include <utility>
 
 #include "quorate/spaces.pb.h"
 #include "server/spaces/overview.h"
@@ -37,6 +38,12 @@ constexpr Ailment kAilments[] = {
      "quorate space describe "},
     {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasCopyThatIs(space, "unreachable"); },
      "a copy is missing", "Start its node, or add one that can take the copy", "quorate space describe "},
+    {health::Severity::kWarning,
+     [](const v1::SpaceInfo& space) {
+       return space.state() == "degraded" && std::cmp_less(space.copies_size(), space.settings().copies());
+     },
+     "fewer copies than were asked for", "Start or add a node that may take one, or ask for fewer",
+     "quorate space update --copies NUMBER "},
     {health::Severity::kWarning,
      [](const v1::SpaceInfo& space) {
        const auto quota = static_cast<std::uint64_t>(space.settings().quota_bytes());

@@ -35,13 +35,13 @@ void PartStream::Next(Given done) {
 }
 
 void PartStream::OnEntries(const std::vector<consensus::Entry>& entries, const Given& done) {
-  if (entries.empty()) return done(Piece{Bytes(EncodePartFooter(part_)), true});
   std::string bytes;
   for (const consensus::Entry& entry : entries) {
     if (entry.index != last_.Next()) break;
     last_ = entry.index;
     bytes += EncodePartEntry(entry);
   }
+  if (bytes.empty()) return done(Piece{Bytes(EncodePartFooter(part_)), true});
   part_.log_bytes += bytes.size();
   done(Piece{Bytes(std::move(bytes))});
 }
