@@ -3,9 +3,10 @@
 import contextlib
 import http.client
 import itertools
+import subprocess
 import threading
 
-from fleet import CommandFailed, Fleet, b64, run, wait_for
+from fleet import QUORATE, CommandFailed, Fleet, b64, run, wait_for
 
 
 @contextlib.contextmanager
@@ -56,7 +57,9 @@ def the_only_copy_of_megabytes_goes_away_and_comes_back():
             for source, target in (("n1", "n2"), ("n2", "n1")):
                 fleet.quorate("space", "move", "a", "--from", source, "--to", target)
                 assert fleet.nodes_of("a") == [target]
-            fleet.quorate("space", "update", "a", "--copies", 3)
+            assert fleet.call("spaces/update", {"name": "a", "nodes": "n3"})["space"]["state"] != "serving"
+            assert [copy["node"] for copy in fleet.wait_serving("a")["copies"]] == ["n3"]
+            fleet.quorate("space", "update", "a", "--on", "", "--copies", 3)
             fleet.wait_serving("a", ["n1", "n2", "n3"])
         assert fleet.get("a", "large0", fleet.members[2]) == "v" * 500_000
 
@@ -109,5 +112,33 @@ def a_lost_node_holds_no_command_up():
         fleet.wait_serving("named", ["n1", "n2"])
 
 
+def a_balance_passes_over_what_is_deleted_meanwhile():
+    with Fleet(2) as fleet:
+        names = create_mixed(fleet, 6, "--on", "n1")
+        for name in names:
+            fleet.quorate("space", "update", name, "--on", "")
+            fleet.wait_serving(name)
+        fleet.quorate("space", "nodes", "--moves-at-once", 1)
+        last = fleet.call("spaces/balance")["moves"][-1]["name"]
+        with subprocess.Popen([QUORATE, "space", "balance", "--endpoints", fleet.endpoints, "--timeout", "30"], stdout=subprocess.PIPE) as balance:
+            balance.stdout.readline()
+            fleet.call("spaces/delete", {"name": last, "confirm": last})
+            assert balance.communicate()[0].endswith(b"The nodes carry alike.\n")
+
+
+def catching_up_is_no_load():
+    with Fleet(2) as fleet:
+        n2 = fleet.members[1]
+        fleet.create("a", "--on", "n1", "--protocol", "raft")
+        wait_for("many entries", lambda: fleet.quorate("bench", "put", "--space", "a", "--seconds", 0.3, "--warmup", 0)
+                 and int(fleet.describe("a")["revision"]) > 2000)
+        fleet.quorate("space", "update", "a", "--on", "n2")
+        fleet.wait_serving("a", ["n2"])
+        puts = itertools.count(1)
+        load = wait_for("a load", lambda: fleet.put("a", "k", str(next(puts))) and n2.metric('quorate_space_load{space="a"}'))
+        assert load <= next(puts) + 10, load
+
+
 run([the_only_copy_of_megabytes_goes_away_and_comes_back, a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first,
-     a_dead_nodes_copies_are_made_in_its_zone, a_lost_node_holds_no_command_up])
+     a_dead_nodes_copies_are_made_in_its_zone, a_lost_node_holds_no_command_up, a_balance_passes_over_what_is_deleted_meanwhile,
+     catching_up_is_no_load])

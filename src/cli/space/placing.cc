@@ -1,6 +1,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
+#include <cstdio>
 #include <memory>
 #include <thread>
 
@@ -30,7 +31,7 @@ Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
     if (!now.ok()) return now.status();
     const auto there = std::find_if(now->copies().begin(), now->copies().end(),
                                     [&](const auto& copy) { return copy.node() == move.to(); });
-    if (there == now->copies().end()) break;
+    if (there == now->copies().end() || now->state() == "deleting") break;
     if (move.leader() ? now->leader() == move.to() : now->state() == "serving" || now->state() == "degraded")
       return Status::Ok();
     if (move.leader()) RETURN_IF_ERROR(BeginMove(move, spaces));
@@ -55,9 +56,23 @@ Status ShowBalance(SpacesClient& spaces) {
   return spaces.Show(plan, text + (text.empty() ? "The nodes carry alike.\n" : "Nothing was moved.\n"));
 }
 
-// Leaders are planned when the copies have arrived: some have changed by then.
+bool IsDeleted(const std::string& name, SpacesClient& spaces) {
+  const Result<v1::SpaceInfo> now = spaces.Describe(name);
+  return now.ok() ? now->state() == "deleting" : now.status().code() == StatusCode::kNotFound;
+}
+
+// Leaders are planned when the copies have arrived: some have changed by then. The fleet lives on meanwhile, so a move
+// that is refused holds up no other.
 Status MakeBalance(SpacesClient& spaces) {
   v1::BalanceResponse done;
+  int left_out = 0;
+  const auto pass_over = [&](const v1::SpaceMove& move, const Status& status) {
+    if (status.code() != StatusCode::kNotFound && status.code() != StatusCode::kFailedPrecondition) return status;
+    if (IsDeleted(move.name(), spaces)) return Status::Ok();
+    std::fprintf(stderr, "%s: %s\n", move.name().c_str(), status.message().c_str());
+    ++left_out;
+    return Status::Ok();
+  };
   for (const bool leaders : {false, true}) {
     v1::BalanceResponse plan;
     RETURN_IF_ERROR(spaces.Read("Balance", v1::ListSpacesRequest(), &plan));
@@ -65,11 +80,14 @@ Status MakeBalance(SpacesClient& spaces) {
     for (const v1::SpaceMove& move : plan.moves()) {
       if (move.leader() && !leaders) break;
       if (!spaces.json()) RETURN_IF_ERROR(spaces.Show(move, MoveText(move)));
-      RETURN_IF_ERROR(BeginMove(move, spaces));
-      *done.add_moves() = move;
+      const Status begun = BeginMove(move, spaces);
+      if (begun.ok()) *done.add_moves() = move;
+      RETURN_IF_ERROR(pass_over(move, begun));
     }
-    for (int i = first; i < done.moves_size(); ++i) RETURN_IF_ERROR(AwaitMove(done.moves(i), spaces));
+    for (int i = first; i < done.moves_size(); ++i)
+      RETURN_IF_ERROR(pass_over(done.moves(i), AwaitMove(done.moves(i), spaces)));
   }
+  if (left_out != 0) return Status::FailedPrecondition("moves that were not made: " + std::to_string(left_out));
   return spaces.Show(done, "The nodes carry alike.\n");
 }
 

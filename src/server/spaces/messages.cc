@@ -66,12 +66,18 @@ const char* RoleOfCopy(const fleet::CopyReport* report, const fleet::NodeFacts* 
   return report->votes ? "follower" : "arriving";
 }
 
-const char* StateOfSpace(const coord::Space& space, bool led, std::size_t voting) {
+// The keeper lets only so many move at once.
+bool WaitsToMove(coord::Space space, fleet::Nodes nodes) {
+  return fleet::Mend(space, nodes);
+}
+
+const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, bool led, std::size_t voting) {
   if (space.phase == coord::Space::Phase::kPlanted) return "restoring";
   if (space.phase != coord::Space::Phase::kServing) return "deleting";
   if (!led) return "leaderless";
   if (space.moving()) return "moving";
-  return voting < space.copies ? "degraded" : "serving";
+  if (voting < space.copies) return "degraded";
+  return WaitsToMove(space, nodes) ? "moving" : "serving";
 }
 
 const char* StateOfNode(const fleet::NodeFacts& node) {
@@ -130,7 +136,7 @@ v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const
     info.set_load(std::max(info.load(), report->load));
     voting += report->votes ? 1 : 0;
   }
-  info.set_state(StateOfSpace(space, bool(leader), voting));
+  info.set_state(StateOfSpace(space, nodes, bool(leader), voting));
   return info;
 }
 
