@@ -2,6 +2,7 @@
 import base64
 import json
 import pathlib
+import shutil
 import subprocess
 import sys
 import urllib.error
@@ -88,12 +89,20 @@ class Fleet(Cluster):
         found = wait_for(f"a get in {space}", lambda: self.call("kv/range", {"key": b64(key)}, space, at)).get("kvs")
         return base64.b64decode(found[0].get("value", "")).decode() if found else None
 
-    def add_node(self):
-        member = Member(self, len(self.members), free_ports(3))
+    def add_node(self, former=None, flags=()):
+        """`former`: one that was dropped, whose name and addresses it has."""
+        member = former or Member(self, len(self.members), free_ports(3))
         self.house(member)
         wait_for("the member to be added", lambda: self.etcdctl("member", "add", member.name, "--peer-urls", f"http://{member.peer}"))
         self.members.append(member)
         self.size += 1
-        member.start("--initial-cluster-state", "existing")
+        member.start("--initial-cluster-state", "existing", *flags)
         wait_for("it to be up", lambda: any(node.get("name") == member.name for node in self.call("spaces/list")["nodes"]))
         return member
+
+    def drop_node(self, member):
+        """One that was removed."""
+        self.members = [each for each in self.members if each is not member]
+        self.size -= 1
+        member.kill()
+        shutil.rmtree(member.data_dir)

@@ -45,16 +45,18 @@ def refused(words, call, *arguments, **options):
 
 
 class Tenant:
-    def __init__(self, address, space=None, credentials=None, server_name=None):
+    def __init__(self, address, space=None, credentials=None, server_name=None, patience=PATIENCE_SECONDS):
         options = [("grpc.max_receive_message_length", -1), ("grpc.use_local_subchannel_pool", 1), ("grpc.http2.bdp_probe", 0),
-                   ("grpc.enable_http_proxy", 0), *([("grpc.ssl_target_name_override", server_name)] if server_name else [])]
+                   ("grpc.enable_http_proxy", 0), ("grpc.max_reconnect_backoff_ms", 1000),
+                   *([("grpc.ssl_target_name_override", server_name)] if server_name else [])]
         self.channel = grpc.secure_channel(address, credentials, options) if credentials else grpc.insecure_channel(address, options)
         self.metadata = [] if space is None else [("quorate-space", space)]
+        self.patience = patience
 
     def begin(self, method, message=None, **fields):
         message = message or method.split("/")[1]
         stub = self.channel.unary_unary(f"/etcdserverpb.{method}", None, getattr(rpc, message + "Response").FromString)
-        return stub.future(getattr(rpc, message + "Request")(**fields).SerializeToString(), PATIENCE_SECONDS, self.metadata)
+        return stub.future(getattr(rpc, message + "Request")(**fields).SerializeToString(), self.patience, self.metadata)
 
     def call(self, method, message=None, **fields):
         try:

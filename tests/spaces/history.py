@@ -1,0 +1,69 @@
+"""What clients were told by one space, from its creation to its deletion, and whether one order explains it."""
+import bisect
+import collections
+import itertools
+import threading
+
+REGISTERS = [b"r%d" % number for number in range(4)]  # keys that are written and never deleted
+
+
+class History:
+    """Each revision is one put or the end of some leases, and no value is written twice. Any thread may add."""
+
+    def __init__(self, name, id, base=1, registers=()):
+        """`registers`: what it has at revision `base`, if it was restored."""
+        self.name, self.id, self.base = name, id, base
+        self.lock = threading.Lock()
+        self.newest = base  # of all answers so far: what begins now must see it
+        self.watched = base
+        self.changes = {kv.mod_revision: (kv.key, kv.value) for kv in registers}  # the value of a deletion is None
+        self.reads = []
+        self.refused = set()  # values that were certainly not written
+        self.leases = {}  # that nobody may end, with their keys
+        self.abandoned = []  # keys of leases that nobody keeps alive
+
+    def __str__(self):
+        return f"{self.name} ({self.id:x})"
+
+    def note(self, revision, key, value):
+        known = self.changes.setdefault(revision, (key, value))
+        assert known == (key, value), f"{self}: revision {revision} is {known} and {(key, value)}"
+        assert value is None or value.startswith(self.name.encode() + b" "), f"{self} has {value} of another space"
+
+    def wrote(self, floor, revision, key, value):
+        """`floor` is what `newest` was before the request was sent."""
+        with self.lock:
+            assert revision > floor, f"{self}: a write got revision {revision} after {floor} was told"
+            self.note(revision, key, value)
+            self.newest = max(self.newest, revision)
+
+    def read(self, floor, revision, registers):
+        with self.lock:
+            assert revision >= floor, f"{self}: a read of revision {revision} after {floor} was told"
+            for kv in registers:
+                self.note(kv.mod_revision, kv.key, kv.value)
+            self.reads.append((revision, {kv.key: kv.mod_revision for kv in registers}))
+            self.newest = max(self.newest, revision)
+
+    def told(self, events):
+        """By its one watch, which has all keys."""
+        with self.lock:
+            for revision, same in itertools.groupby(events, lambda event: event.kv.mod_revision):
+                assert revision == self.watched + 1, f"{self}: its watch went from revision {self.watched} to {revision}"
+                first, *others = same
+                assert not others or all(event.type == event.DELETE for event in (first, *others)), f"{self}: {first} and {others}"
+                self.note(revision, first.kv.key, None if first.type == first.DELETE else first.kv.value)
+                self.watched, self.newest = revision, max(self.newest, revision)
+
+    def check(self):
+        """When nobody adds any more."""
+        written = collections.defaultdict(list)
+        for revision, (key, _) in sorted(self.changes.items()):
+            written[key].append(revision)
+        for revision, found in self.reads:
+            for key in REGISTERS:
+                last = ([None] + written[key])[bisect.bisect_right(written[key], revision)]
+                assert found.get(key) == last, f"{self}: at revision {revision}, {key} was read as of {found.get(key)}, and written at {last}"
+        values = collections.Counter(value for _, value in self.changes.values() if value)
+        assert not (twice := [value for value, times in values.items() if times > 1]), f"{self}: written twice: {twice}"
+        assert not self.refused & values.keys(), f"{self}: refused, and written: {self.refused & values.keys()}"
