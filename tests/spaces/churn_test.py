@@ -56,14 +56,18 @@ class Churn:
             self.tenants[door] = Tenant(*door, patience=3)
         return self.tenants[door]
 
+    def former_ids(self, history):
+        """A node that is behind may still take the name for one of these."""
+        return {other.id for other in self.histories if other.name == history.name} - {history.id}
+
     def ask(self, history, chance, method, **fields):
         """The answer, and the revision that was known before. CommandFailed: none, or another space has the name by now."""
         floor, ended = history.newest, set(self.ended)
         try:
             answer = self.tenant(history.name, chance).call(method, **fields)
         except CommandFailed as error:
-            assert self.living.get(history.name) is not history or not re.search("no space|was deleted|lease not found", str(error)), \
-                f"{history}: {method}: {error}"
+            untrue = "no space|lease not found" + ("" if self.former_ids(history) else "|was deleted")
+            assert self.living.get(history.name) is not history or not re.search(untrue, str(error)), f"{history}: {method}: {error}"
             raise
         assert answer.header.cluster_id not in ended, f"{history.name} ({answer.header.cluster_id:x}) answers after its end"
         if answer.header.cluster_id != history.id:
@@ -133,7 +137,7 @@ class Churn:
             with contextlib.suppress(grpc.RpcError):
                 for answer in (answers := stub(iter([request]), 10, tenant.metadata)):
                     if answer.header.cluster_id != history.id or answer.canceled:
-                        assert self.living.get(name) is not history, f"{history}: its watch was told {answer}"
+                        assert self.living.get(name) is not history or answer.header.cluster_id in self.former_ids(history), f"{history}: {answer}"
                         answers.cancel()
                         break
                     history.told(answer.events)
