@@ -142,7 +142,7 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
     const std::weak_ptr<const bool> alive = alive_;
     auto go = [this, alive, deadline_ns, command, done = std::move(done)](const Status& admitted) mutable {
       if (!admitted.ok()) return done(admitted);
-      if (!alive.expired()) Submit(deadline_ns, std::move(command), std::move(done));
+      if (!alive.expired()) Submit({deadline_ns}, std::move(command), std::move(done));
     };
     return AdmitRepeatOnly(*this, alive, deadline_ns, command.body, std::move(go));
   }
