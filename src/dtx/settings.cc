@@ -3,11 +3,7 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
-#include <array>
 #include <cctype>
-#include <cerrno>
-#include <cstring>
-#include <fstream>
 #include <initializer_list>
 #include <optional>
 #include <sstream>
@@ -16,6 +12,7 @@
 
 #include "base/prefix.h"
 #include "base/text.h"
+#include "env/posix/file_bytes.h"
 #include "txn/ledger.h"
 #include "txn/names.h"
 
@@ -23,13 +20,9 @@ namespace quorate::dtx {
 namespace {
 
 Result<std::string> ReadText(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::string text;
-  // By the stream, not its buffer: that throws where reading fails, as of a folder.
-  for (std::array<char, 4'096> piece{}; file;)
-    text.append(piece.data(), file.read(piece.data(), piece.size()).gcount());
-  if (!file.eof()) return Status::InvalidArgument(path + ": " + std::strerror(errno));
-  return PlainText(text, path);
+  Result<std::string> bytes = env::ReadFileBytes(path);
+  if (!bytes.ok()) return Status::InvalidArgument(path + ": " + bytes.status().message());
+  return PlainText(*std::move(bytes), path);
 }
 
 // A file, and what was the first thing wrong with it.

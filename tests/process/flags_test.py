@@ -158,6 +158,15 @@ def settings_are_taken_as_programs_and_windows_write_them():
         assert wide.returncode == 2 and b"save it as UTF-8" in wide.stderr, wide
 
 
+def a_folder_or_a_device_in_the_place_of_a_file_is_named():
+    with Cluster(1, start=False) as cluster:
+        for path, reason in ((str(cluster.directory), "Is a directory"), ("/dev/zero", "far too long")):
+            for words in (["serve", "--config", path], ["etcd", "--config-file", path], ["dtx", "run", path],
+                          ["serve", "--auth-token", f"jwt,priv-key={path},sign-method=RS256"]):
+                ended = subprocess.run([QUORATE, *words], capture_output=True, text=True, timeout=PATIENCE_SECONDS, cwd=cluster.directory)
+                assert ended.returncode > 0 and path in ended.stderr and reason in ended.stderr, ended
+
+
 def only_the_end_of_a_passwords_line_is_cut():
     with Cluster(1) as cluster:
         member = cluster.members[0]
@@ -278,6 +287,7 @@ run([old_revisions_are_forgotten_by_themselves, old_revisions_are_forgotten_wher
      a_larger_request_is_taken_when_the_flag_says_so, a_transaction_may_have_as_many_operations_as_the_flag_says,
      a_client_is_told_how_many_calls_one_connection_takes, clients_are_served_on_a_socket_file, a_path_that_no_socket_can_have_is_refused,
      a_member_with_data_starts_whatever_its_flags_say_of_joining, a_renamed_host_keeps_its_directory,
+     a_folder_or_a_device_in_the_place_of_a_file_is_named,
      settings_are_taken_as_programs_and_windows_write_them, only_the_end_of_a_passwords_line_is_cut,
      who_gets_no_answer_is_told_which_members_give_one, a_server_starts_from_the_example_file,
      what_would_run_is_told_with_the_origin_of_each_value, who_types_etcds_flags_is_told_ours, the_log_goes_where_it_is_sent,

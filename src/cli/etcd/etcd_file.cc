@@ -2,10 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstring>
-#include <fstream>
-#include <iterator>
 #include <memory>
 #include <sstream>
 #include <utility>
@@ -13,6 +10,7 @@
 #include "base/text.h"
 #include "cli/etcd/etcd_options.h"
 #include "cli/etcd/etcd_settings.h"
+#include "env/posix/file_bytes.h"
 
 namespace quorate::cli {
 namespace {
@@ -133,10 +131,9 @@ class YamlFile {
 }  // namespace
 
 Result<EtcdSettings> ReadEtcdFile(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::string bytes{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
-  if (!file.is_open() || file.bad()) return Status::InvalidArgument("open " + path + ": " + std::strerror(errno));
-  const Result<std::string> text = PlainText(std::move(bytes), path);
+  Result<std::string> bytes = env::ReadFileBytes(path);
+  if (!bytes.ok()) return Status::InvalidArgument("open " + path + ": " + bytes.status().message());
+  const Result<std::string> text = PlainText(*std::move(bytes), path);
   if (!text.ok()) return text.status();
   return YamlFile(path).Read(*text);
 }

@@ -4,14 +4,11 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
+#include "env/posix/file_bytes.h"
 
 namespace quorate::env {
 namespace {
 
-constexpr std::size_t kFileBytesMax = 64 << 20;
 constexpr std::string_view kBlanks = " \t\r\v\f";
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
@@ -46,18 +43,10 @@ std::string LastError() {
 }  // namespace
 
 Result<std::string> ReadWholeFile(const std::string& path) {
-  const auto failed = [] { return Bad("cannot be read: " + std::string(std::strerror(errno))); };
-  errno = 0;
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"), &std::fclose);
-  if (file == nullptr) return errno == ENOENT ? Bad("cannot be read: no such file") : failed();
-  std::string text;
-  char buffer[16 << 10];
-  while (const std::size_t n = std::fread(buffer, 1, sizeof buffer, file.get())) {
-    text.append(buffer, n);
-    if (text.size() > kFileBytesMax) return Bad("cannot be read: it is far too long");
-  }
-  if (std::ferror(file.get()) != 0) return failed();
-  return text;
+  Result<std::string> bytes = ReadFileBytes(path);
+  if (bytes.ok()) return bytes;
+  const Status& why = bytes.status();
+  return Bad("cannot be read: " + (why.code() == StatusCode::kNotFound ? "no such file" : why.message()));
 }
 
 Result<std::string> TidyPem(std::string_view text) {

@@ -3,16 +3,13 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
-#include <fstream>
-#include <iterator>
 #include <optional>
 #include <sstream>
 #include <utility>
 
 #include "base/quantities.h"
 #include "base/text.h"
+#include "env/posix/file_bytes.h"
 #include "server/config/config.h"
 
 namespace quorate::server {
@@ -79,12 +76,9 @@ std::string WantsQuotes(const std::string& text, toml::source_index line) {
 }
 
 Result<std::string> ReadText(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::string bytes{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
-  if (!file.is_open() || file.bad()) {
-    return Status::InvalidArgument("cannot read " + path + ": " + std::strerror(errno));
-  }
-  return PlainText(std::move(bytes), path);
+  Result<std::string> bytes = env::ReadFileBytes(path);
+  if (!bytes.ok()) return Status::InvalidArgument("cannot read " + path + ": " + bytes.status().message());
+  return PlainText(*std::move(bytes), path);
 }
 
 }  // namespace

@@ -14,8 +14,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
-#include <iterator>
 #include <optional>
 #include <tuple>
 #include <utility>
@@ -23,6 +21,7 @@
 
 #include "base/check.h"
 #include "base/quantities.h"
+#include "env/posix/file_bytes.h"
 #include "env/posix/pem_file.h"
 #include "frontend/etcd/errors.h"
 
@@ -191,10 +190,10 @@ std::string JsonText(const std::string& text) {
 }
 
 Result<std::string> ReadFile(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::string content((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
-  if (!file.good() && content.empty()) return NoGood("cannot read " + path);
-  return content;
+  Result<std::string> content = env::ReadFileBytes(path);
+  if (content.ok()) return content;
+  const bool absent = content.status().code() == StatusCode::kNotFound;
+  return NoGood("cannot read " + path + (absent ? "" : ": " + content.status().message()));
 }
 
 }  // namespace
