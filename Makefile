@@ -72,6 +72,7 @@ bench: build packages-peers packages-zookeeper
 	@bench/consul.py
 	@bench/dns.py
 	@bench/spaces.py
+	@bench/across.py
 	@bench/cores.py
 
 fuzz: packages-build packages-fuzz

@@ -91,7 +91,7 @@ def seconds_until_all_write(cluster: Any, names: list[str]) -> float:
 
 
 def idle(_: argparse.Namespace) -> Rows:
-    settling = 12  # seconds until what served the first requests is given back
+    settling = 15  # seconds until what served the first requests is given back
     with up(3) as cluster:
         bare, before_mib = percent_of_a_core(cluster.processes), cluster.resident_mib()
         began = time.monotonic()

@@ -66,6 +66,15 @@ def it_counts_watches_and_keys_that_exist(page, member):
     assert f"keys\n{there}\n" in shown(page, "tiles"), shown(page, "tiles")
 
 
+def it_lists_spaces(page, cluster):
+    assert not page.run("document.getElementById('fleet').checkVisibility()")
+    gateway(cluster.members[0], "/v3/spaces/create", name="billing", protocol="paxos", quota_bytes=1 << 20)
+    (row,) = wait_for("a space that serves", lambda: [row for row in cells(page, "spaces") if row[:2] == ["billing", "serving"]])
+    names = [member.name for member in cluster.members]
+    assert row[3].endswith(" of 1.0 MiB") and row[4] in names and row[6] == "paxos", row
+    assert sorted(copy.split()[0] for copy in row[5].split(", ")) == names, row
+
+
 def press(page, key, code, text=""):
     for kind in ("keyDown", "keyUp"):
         page.call("Input.dispatchKeyEvent", type=kind, key=key, windowsVirtualKeyCode=code, text=text)
@@ -149,6 +158,7 @@ def the_page_tells_of_members_traffic_keys_and_leases():
         wait_for("the verdict to know of it", lambda: "quorate dtx ls" in shown(page, "findings"))
         it_counts_watches_and_keys_that_exist(page, leader)
         it_works_without_mouse_and_screen(page)
+        it_lists_spaces(page, cluster)
         shot(page, "status")
         it_fits_a_telephone(page, "telephone")
         for stream in streams:

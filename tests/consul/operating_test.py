@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """What operators meet on Consul's port: settings, TLS, the quota, etcd's backups, hosts that call any member, members that leave."""
+import contextlib
 import http.client
 import pathlib
 import shutil
@@ -23,6 +24,24 @@ def wrong_settings_are_named_and_secrets_not_shown():
         assert said.returncode and f"--consul: {setting.split('=')[0]}: " in said.stderr, said
     said = quorate("serve", "--check-config", "--consul", "acl.tokens.master=sesame", "--consul", "acl.enabled=true")
     assert "acl.enabled=true,acl.tokens.master=(hidden)" in said.stdout, said
+
+
+def ports_of(member):
+    """Of TCP and UDP, on which it waits for anybody."""
+    own = set()
+    for descriptor in pathlib.Path(f"/proc/{member.process.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+            own.add(descriptor.readlink().name)
+    sockets = (line.split() for table in ("tcp", "tcp6", "udp", "udp6") if (file := pathlib.Path("/proc/net", table)).exists()
+               for line in file.read_text().splitlines()[1:])
+    return {int(one[1].split(":")[1], 16) for one in sockets if f"socket:[{one[9]}]" in own and one[2].endswith(":0000")}
+
+
+def ports_are_closed_unless_they_are_named():
+    with cluster.Cluster(1) as plain:
+        member = plain.members[0]
+        named = {int(address.split(":")[1]) for address in (member.etcd, member.admin, member.peer)}
+        assert set() < ports_of(member) <= named, ports_of(member)
 
 
 def tls_beside_a_port_in_the_clear():
@@ -85,5 +104,6 @@ def a_host_may_call_any_member_and_a_member_may_leave():
 
 
 if __name__ == "__main__":
-    run([wrong_settings_are_named_and_secrets_not_shown, tls_beside_a_port_in_the_clear, over_the_quota_sessions_live_and_keys_can_be_deleted,
+    run([wrong_settings_are_named_and_secrets_not_shown, ports_are_closed_unless_they_are_named,
+         tls_beside_a_port_in_the_clear, over_the_quota_sessions_live_and_keys_can_be_deleted,
          everything_comes_back_from_a_backup_of_etcdctl, a_host_may_call_any_member_and_a_member_may_leave])
