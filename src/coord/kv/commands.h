@@ -11,7 +11,7 @@
 namespace quorate {
 class Reader;
 class Writer;
-}
+}  // namespace quorate
 namespace quorate::store {
 struct ReadSet;
 }
