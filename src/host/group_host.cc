@@ -23,7 +23,7 @@ namespace {
 
 class GroupHostImpl final : public GroupHost {
  public:
-  GroupHostImpl(HostOptions options, NodeServices node, Surroundings surroundings,
+  GroupHostImpl(HostOptions options, GroupServices node, Surroundings surroundings,
                 std::unique_ptr<coord::Machine> machine)
       : options_(std::move(options)),
         node_(node),
@@ -148,7 +148,7 @@ class GroupHostImpl final : public GroupHost {
   }
 
   const HostOptions options_;
-  const NodeServices node_;
+  const GroupServices node_;
   const Surroundings surroundings_;
   const std::unique_ptr<coord::Machine> machine_;
   const std::unique_ptr<replica::StateMachine> observed_;  // null: the group has the machine itself
@@ -166,7 +166,7 @@ class GroupHostImpl final : public GroupHost {
 
 }  // namespace
 
-Result<std::unique_ptr<GroupHost>> GroupHost::Start(HostOptions options, NodeServices node, Surroundings surroundings,
+Result<std::unique_ptr<GroupHost>> GroupHost::Start(HostOptions options, GroupServices node, Surroundings surroundings,
                                                     std::unique_ptr<coord::Machine> machine) {
   auto host = std::make_unique<GroupHostImpl>(std::move(options), node, std::move(surroundings), std::move(machine));
   RETURN_IF_ERROR(host->Begin());

@@ -1,4 +1,4 @@
-// HostOptions and NodeServices: what a node gives a group's host at its start. Surroundings: what the host asks of the
+// HostOptions and GroupServices: what a node gives a group's host at its start. Surroundings: what the host asks of the
 // node, and tells it, as long as it runs.
 //
 // Filled by server/ and sim/. Plain values; the functions of Surroundings are called on the group's executor thread.
@@ -48,13 +48,24 @@ struct HostOptions {
   bool of_a_space() const { return group.group != GroupId(1); }
 };
 
-// What a node has once, for all its groups. All of it outlives the host.
+// What a group works with. All of it outlives the host.
+struct GroupServices {
+  wal::Journal& log;
+  env::Transport& transport;
+  env::Disk& disk;
+  env::Executor& executor;
+  const env::Clock& clock;
+};
+
+// What a node has once, for all its groups.
 struct NodeServices {
   wal::Log& log;
   env::Transport& transport;
   env::Disk& disk;
   env::Executor& executor;
   const env::Clock& clock;
+
+  GroupServices Whole() const { return {log, transport, disk, executor, clock}; }  // for group 1
 };
 
 // A pinned state as etcd's database file. `place` counts as taken while it is held.

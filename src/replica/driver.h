@@ -53,7 +53,7 @@ class DriverListener {
 
 struct DriverEnv {
   GroupId group;
-  wal::Log& log;
+  wal::Journal& log;
   env::Transport& transport;
   env::Executor& executor;
   const env::Clock& clock;

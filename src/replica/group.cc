@@ -670,7 +670,7 @@ Beginning Examine(const consensus::Recovered& recovered, ReplicaId self) {
 
 }  // namespace
 
-Result<std::unique_ptr<Group>> Group::Start(GroupOptions options, wal::Log& log, env::Transport& transport,
+Result<std::unique_ptr<Group>> Group::Start(GroupOptions options, wal::Journal& log, env::Transport& transport,
                                             env::Executor& executor, const env::Clock& clock, StateMachine& machine) {
   consensus::Recovered recovered = log.TakeRecovered(options.group);
   RETURN_IF_ERROR(CheckRecovered(recovered, machine.applied()));

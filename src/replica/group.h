@@ -125,7 +125,7 @@ class Group : public env::TransportListener {
  public:
   // `log`, `transport`, `machine` outlive the group. Frames of other groups are not this group's: fleet/ dispatches by
   // group id.
-  static Result<std::unique_ptr<Group>> Start(GroupOptions options, wal::Log& log, env::Transport& transport,
+  static Result<std::unique_ptr<Group>> Start(GroupOptions options, wal::Journal& log, env::Transport& transport,
                                               env::Executor& executor, const env::Clock& clock, StateMachine& machine);
 
   // Proposes on the leader, wherever that is. deadline_ns is of the monotonic clock; 0 = request_timeout_ns from now.

@@ -165,10 +165,13 @@ void SnapshotReceiver::WriteWithSync(bool last) {
   incoming.syncing = true;
   std::string bytes = std::exchange(incoming.buffer, {});
   const std::uint64_t length = bytes.size();
+  const std::weak_ptr<const bool> alive = alive_;
+  const auto synced = [this, number = ++writes_, length, last, alive](const Status& status) {
+    if (!alive.expired() && number == writes_) OnSynced(status, length, last);
+  };
   incoming.file->WriteAndSync(incoming.written, std::move(bytes),
-                              [this, number = ++writes_, length, last, alive = std::weak_ptr<const bool>(alive_)](
-                                  const Status& status, const std::string&) {
-                                if (!alive.expired() && number == writes_) OnSynced(status, length, last);
+                              [&executor = executor_, alive, synced](const Status& status, const std::string&) {
+                                if (!alive.expired()) executor.Dispatch([synced, status] { synced(status); });
                               });
 }
 

@@ -282,6 +282,7 @@ bool SnapshotSender::TakeTokens(std::uint64_t bytes) {
   if (options_.rate_bytes == 0) return true;
   // A tenth of a second's worth may come at once: ticks are coarse.
   const std::uint64_t burst = std::max(options_.rate_bytes / 10, options_.frame_bytes);
+  const std::lock_guard lock(bucket_->mutex);
   const std::uint64_t now = clock_.MonotonicNs();
   const std::uint64_t passed = std::min(now - bucket_->filled_at_ns, kNsPerSecond);
   // Kept in units of bytes per billionth of a second, so that nothing is lost between two ticks.

@@ -18,6 +18,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 
@@ -32,8 +33,9 @@
 
 namespace quorate::replica {
 
-// What is left of a rate.
+// What is left of a rate. Groups of several reactors share it.
 struct SnapshotAllowance {
+  std::mutex mutex;
   std::uint64_t available = 0;
   std::uint64_t filled_at_ns = 0;
 };

@@ -357,7 +357,7 @@ class Node {
     const host::NodeServices services{*log_, links(), *disk_, executor_, clock_};
     const host::Surroundings around = AroundTheGroup();
     Result<std::unique_ptr<host::GroupHost>> host =
-        host::GroupHost::Start(options, services, around, std::move(opened_));
+        host::GroupHost::Start(options, services.Whole(), around, std::move(opened_));
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
     spaces_.emplace(spaces::FleetNode::Parts{config_, services, *store_, random_, *host_}, options,

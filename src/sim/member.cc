@@ -388,7 +388,7 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
   options.receiver = options_.storage.receiver;
   const host::NodeServices node{*life_->log, *life_->transport, *disk_, life_->executor, life_->clock};
   Result<std::unique_ptr<host::GroupHost>> host =
-      host::GroupHost::Start(options, node, Surroundings(), std::move(machine));
+      host::GroupHost::Start(options, node.Whole(), Surroundings(), std::move(machine));
   if (!host.ok()) return Refused(host.status());
   life_->host = *std::move(host);
   if (options_.by_table) {

@@ -202,6 +202,8 @@ class Store {
   // Writes nothing. `log_begins`: the group's entries from there on can be had again. REQUIRES that the group has no
   // engine, and is not being dropped.
   virtual Result<std::unique_ptr<Engine>> Open(GroupId group, LogIndex log_begins) = 0;
+  // The same for an owner with another executor than the store's, which outlives the engine.
+  virtual Result<std::unique_ptr<Engine>> OpenOn(env::Executor& executor, GroupId group, LogIndex log_begins) = 0;
   // Removes all its rows, durably when `done` says ok; else it is to be tried again. REQUIRES that it has no engine.
   virtual void Drop(GroupId group, std::function<void(Status)> done) = 0;
   virtual std::vector<GroupId> groups() const = 0;  // that have rows, ascending

@@ -3,6 +3,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
 #include <map>
 #include <optional>
@@ -193,12 +194,12 @@ class LogImpl final : public Log {
     bool next_is_announced = false;  // a durable write of this segment says that the next one exists
     bool released = false;           // in this life; until then older files than a start needs are left alone
     bool look = false;               // something may have become removable
-    bool low = false;
+    std::atomic<bool> low = false;
     bool prepare_failed = false;  // the next segment could not be made
     bool prepare_warned = false;
     env::TimerId retry = 0;
     SegmentNumber announced = 0;  // what the last durable write says is the oldest that a start needs
-    std::uint64_t queued_bytes = 0;
+    std::atomic<std::uint64_t> queued_bytes = 0;
   } state_;
   std::uint64_t number_ = 0;  // of the last write begun; all before it are durable
   std::uint64_t found_ = 0;

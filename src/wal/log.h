@@ -81,34 +81,14 @@ struct LogStats {
   bool low_on_room = false;
 };
 
-class Log {
+// What a group uses of the log.
+class Journal {
  public:
-  // Opens or creates. Recovery reads once what a start needs, cuts a torn tail (says so in the log), and refuses damage
-  // with file, offset and what to do (DATA_LOSS). Raises the incarnation durably.
-  static Result<std::unique_ptr<Log>> Open(env::Disk& disk, env::Executor& executor, LogOptions options);
-  virtual ~Log() = default;
+  virtual ~Journal() = default;
 
   virtual Incarnation incarnation() const = 0;
-  virtual bool fresh() const = 0;  // the directory was created by this Open
-  // Writes are numbered through all lives. The last that Open found, 0 when fresh; and the last that is durable now:
-  // whatever this node has promised anybody stands in that one or before it.
-  virtual std::uint64_t found() const = 0;
-  virtual std::uint64_t position() const = 0;
   // What recovery found for a group (empty for a new one); moves it out.
   virtual consensus::Recovered TakeRecovered(GroupId group) = 0;
-
-  // Says that this node has the group, with bytes of the caller's; `done` when that is durable. Group 1 needs none. For
-  // a group that has begun, the bytes are replaced.
-  virtual void Begin(GroupId group, Bytes spec, std::function<void()> done) = 0;
-  // Nothing of the group is kept, and callbacks of its earlier batches and loads are not called any more; `done` when
-  // that is durable. The id may begin again at once, and is empty when that is done.
-  virtual void End(GroupId group, std::function<void()> done) = 0;
-  virtual std::map<GroupId, Bytes> groups() const = 0;  // durably begun and not ended
-  // Whose unreleased entries keep old segments alive, the oldest first: they are to be flushed and released. Of groups
-  // that have begun, what is kept for followers counts too: a thousand of them would keep the log for ever.
-  virtual std::vector<GroupId> Laggards() const = 0;
-  virtual std::uint64_t queued_bytes() const = 0;  // that wait for the disk, of all groups
-
   // Makes a batch durable, then calls `done` (batch.sync = false: may wait for the next batch that syncs).
   virtual void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) = 0;
   // Reads entries of [first, last] back, at most bytes_max of payload but at least one; gives none when `first` is not
@@ -125,10 +105,36 @@ class Log {
   // it must be told again.
   virtual void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) = 0;
   void Release(GroupId group, const consensus::SnapshotMeta& meta) { Release(group, meta, meta.last.Next()); }
+};
+
+class Log : public Journal {
+ public:
+  // Opens or creates. Recovery reads once what a start needs, cuts a torn tail (says so in the log), and refuses damage
+  // with file, offset and what to do (DATA_LOSS). Raises the incarnation durably.
+  static Result<std::unique_ptr<Log>> Open(env::Disk& disk, env::Executor& executor, LogOptions options);
+
+  virtual bool fresh() const = 0;  // the directory was created by this Open
+  // Writes are numbered through all lives. The last that Open found, 0 when fresh; and the last that is durable now:
+  // whatever this node has promised anybody stands in that one or before it.
+  virtual std::uint64_t found() const = 0;
+  virtual std::uint64_t position() const = 0;
+
+  // Says that this node has the group, with bytes of the caller's; `done` when that is durable. Group 1 needs none. For
+  // a group that has begun, the bytes are replaced.
+  virtual void Begin(GroupId group, Bytes spec, std::function<void()> done) = 0;
+  // Nothing of the group is kept, and callbacks of its earlier batches and loads are not called any more; `done` when
+  // that is durable. The id may begin again at once, and is empty when that is done.
+  virtual void End(GroupId group, std::function<void()> done) = 0;
+  virtual std::map<GroupId, Bytes> groups() const = 0;  // durably begun and not ended
+  // Whose unreleased entries keep old segments alive, the oldest first: they are to be flushed and released. Of groups
+  // that have begun, what is kept for followers counts too: a thousand of them would keep the log for ever.
+  virtual std::vector<GroupId> Laggards() const = 0;
+  virtual std::uint64_t queued_bytes() const = 0;  // that wait for the disk, of all groups; from any thread
+
   // The lowest index that Load gives, if the log holds any from there on.
   virtual LogIndex first(GroupId group) const = 0;
   virtual std::uint64_t bytes() const = 0;  // of segments on disk, the archive not counted
-  virtual bool low_on_room() const = 0;     // what on_room said last
+  virtual bool low_on_room() const = 0;     // what on_room said last; from any thread
 
   // Writes the last durable mark and syncs; blocking, for SIGTERM. Nothing may be submitted afterwards. A write under
   // way is left to end by itself: it carries the mark for the one before it, and nobody was told of its own batches.

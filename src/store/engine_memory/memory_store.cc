@@ -2,8 +2,8 @@
 
 namespace quorate::store {
 
-Result<std::unique_ptr<Engine>> MemoryStore::Open(GroupId group, LogIndex) {
-  return std::unique_ptr<Engine>(std::make_unique<MemoryEngine>(storages_[group], executor_, hooks_));
+Result<std::unique_ptr<Engine>> MemoryStore::OpenOn(env::Executor& executor, GroupId group, LogIndex) {
+  return std::unique_ptr<Engine>(std::make_unique<MemoryEngine>(storages_[group], executor, hooks_));
 }
 
 void MemoryStore::Drop(GroupId group, std::function<void(Status)> done) {

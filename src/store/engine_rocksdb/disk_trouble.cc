@@ -30,7 +30,7 @@ Status DiskTrouble::OnWritten(const Status& status, std::uint64_t now_ns) {
     writes_ = {now_ns, now_ns};
     LogError("the disk fails under the keyspace, and is tried again until it works: " + status.message());
   }
-  const bool was_full = std::exchange(out_of_room_, status.code() == StatusCode::kResourceExhausted);
+  const bool was_full = out_of_room_.exchange(status.code() == StatusCode::kResourceExhausted);
   if (out_of_room_ || was_full) writes_->first_ns = now_ns;
   writes_->last_ns = now_ns;
   if (out_of_room_ || !Lasts(*writes_)) return {};

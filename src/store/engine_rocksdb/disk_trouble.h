@@ -1,10 +1,11 @@
 // DiskTrouble: tells a disk that fails for a while, which is waited for, from one that does not come back, which ends
 // the member: as a leader it would keep the whole cluster waiting.
 //
-// Used by RocksEngine for each read and write that ended. Thread rule: the engine's executor. Invariants: a full disk
+// Used by RocksEngine for each read and write that ended. Thread rule: the store's executor. Invariants: a full disk
 // is waited for without end, and out_of_room() says so; the first failure is in the log, and so is the end of it.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -21,7 +22,7 @@ class DiskTrouble {
   // What to stop with, or ok. Damage is not for here.
   Status OnWritten(const Status& status, std::uint64_t now_ns);
   Status OnRead(const Status& status, std::uint64_t now_ns);
-  bool out_of_room() const { return out_of_room_; }
+  bool out_of_room() const { return out_of_room_; }  // from any thread
 
  private:
   struct Failing {
@@ -36,7 +37,7 @@ class DiskTrouble {
   std::optional<Failing> writes_;
   // By what was said, which names the place: other reads may go well. Of the last minute, or so.
   std::map<std::string, Failing> reads_;
-  bool out_of_room_ = false;
+  std::atomic<bool> out_of_room_ = false;
 };
 
 }  // namespace quorate::store

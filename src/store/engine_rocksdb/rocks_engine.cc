@@ -130,7 +130,10 @@ class RocksStoreImpl final : public RocksStore {
     return {};
   }
 
-  Result<std::unique_ptr<Engine>> Open(GroupId group, LogIndex log_begins) override;
+  Result<std::unique_ptr<Engine>> Open(GroupId group, LogIndex log_begins) override {
+    return OpenOn(executor_, group, log_begins);
+  }
+  Result<std::unique_ptr<Engine>> OpenOn(env::Executor& executor, GroupId group, LogIndex log_begins) override;
   void Drop(GroupId group, Done done) override { Write({WriterJob::Kind::kDrop, group}, std::move(done)); }
   std::vector<GroupId> groups() const override { return writer_.groups(); }
   bool out_of_room() const override { return trouble_.out_of_room(); }
@@ -143,7 +146,6 @@ class RocksStoreImpl final : public RocksStore {
   }
 
   // ---- For its engines
-  env::Executor& executor() { return executor_; }
   BatchWriter& writer() { return writer_; }
   const std::shared_ptr<RocksFiles>& files() const { return files_; }
 
@@ -214,8 +216,8 @@ class RocksEngineImpl final : public RocksEngine {
  public:
   using Done = std::function<void(Status)>;
 
-  RocksEngineImpl(RocksStoreImpl& store, GroupId group, const GroupPlace& place)
-      : store_(store), group_(group), incarnation_(place.incarnation), flushed_(place.applied) {
+  RocksEngineImpl(RocksStoreImpl& store, env::Executor& executor, GroupId group, const GroupPlace& place)
+      : store_(store), executor_(executor), group_(group), incarnation_(place.incarnation), flushed_(place.applied) {
     tenancy_->files = store.files();
   }
   ~RocksEngineImpl() override {
@@ -226,7 +228,7 @@ class RocksEngineImpl final : public RocksEngine {
   }
   void Own(std::unique_ptr<RocksStore> store) { own_ = std::move(store); }
 
-  env::Executor& executor() override { return store_.executor(); }
+  env::Executor& executor() override { return executor_; }
   LogIndex flushed() const override { return flushed_; }
   std::shared_ptr<const EngineView> Pin() override { return PinOf(incarnation_); }
 
@@ -272,8 +274,11 @@ class RocksEngineImpl final : public RocksEngine {
     return std::make_shared<RocksView>(tenancy_, RowPrefix(group_, incarnation), large);
   }
   Done Guarded(Done done) const {
-    return [alive = life(), done = std::move(done)](Status status) {
-      if (!alive.expired()) done(std::move(status));
+    return [alive = life(), &executor = executor_, done = std::move(done)](Status status) mutable {
+      if (alive.expired()) return;
+      executor.Dispatch([alive, done = std::move(done), status = std::move(status)] {
+        if (!alive.expired()) done(status);
+      });
     };
   }
   void Flipped(LogIndex last) {
@@ -285,6 +290,7 @@ class RocksEngineImpl final : public RocksEngine {
 
   std::unique_ptr<RocksStore> own_;  // may be null
   RocksStoreImpl& store_;
+  env::Executor& executor_;
   const GroupId group_;
   const std::shared_ptr<Tenancy> tenancy_ = std::make_shared<Tenancy>();
   std::uint64_t incarnation_;
@@ -348,14 +354,14 @@ std::unique_ptr<EngineInstall> RocksEngineImpl::BeginInstall(LogIndex last) {
   return std::make_unique<Install>(*this, last);
 }
 
-Result<std::unique_ptr<Engine>> RocksStoreImpl::Open(GroupId group, LogIndex log_begins) {
+Result<std::unique_ptr<Engine>> RocksStoreImpl::OpenOn(env::Executor& executor, GroupId group, LogIndex log_begins) {
   const Result<GroupPlace> place = writer_.Settled(group);
   if (!place.ok()) return place.status();
   if (files_->set_back() && place->applied.Next() < log_begins) {
     LogWarn(options_.directory + " has group " + std::to_string(group.value) + " up to entry " +
             std::to_string(place->applied.value) + ", and the log begins later: it needs another member's state");
   }
-  return std::unique_ptr<Engine>(std::make_unique<RocksEngineImpl>(*this, group, *place));
+  return std::unique_ptr<Engine>(std::make_unique<RocksEngineImpl>(*this, executor, group, *place));
 }
 
 // Says what to do where nothing is damaged.
@@ -390,7 +396,7 @@ Result<std::unique_ptr<RocksEngine>> RocksEngine::Open(RocksOptions options, env
   if (!store.ok()) return store.status();
   const Result<GroupPlace> place = (*store)->writer().Settled(group);
   if (!place.ok()) return place.status();
-  auto engine = std::make_unique<RocksEngineImpl>(**store, group, *place);
+  auto engine = std::make_unique<RocksEngineImpl>(**store, executor, group, *place);
   engine->Own(*std::move(store));
   return std::unique_ptr<RocksEngine>(std::move(engine));
 }

@@ -48,7 +48,7 @@ class RocksStore : public Store {
   // Blocks. DATA_LOSS: it is damaged, the directory is to be moved aside. After anything else it is as it was.
   static Result<std::unique_ptr<RocksStore>> Open(RocksOptions options, env::Executor& executor);
   using Store::Open;
-  // Nothing reaches the disk until there is room again.
+  // Nothing reaches the disk until there is room again. From any thread.
   virtual bool out_of_room() const = 0;
   virtual EngineStats stats() const = 0;  // of all groups
 };
