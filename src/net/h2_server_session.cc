@@ -151,7 +151,8 @@ void H2ServerSession::Start(std::string_view first_bytes) {
   Run(first_bytes, &context_.metrics.bytes);
 }
 
-void H2ServerSession::Continue(nghttp2_session* moved) {
+void H2ServerSession::Continue(nghttp2_session* moved, Whereabouts whereabouts) {
+  whereabouts_ = whereabouts;
   nghttp2_session_set_user_data(moved, this);
   RunOn(moved, &context_.metrics.bytes);
 }
@@ -216,8 +217,14 @@ void H2ServerSession::AfterFlush() {
   if (!over_total_cap()) context_.feed();  // what this socket took may be what others waited for
   if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
   if (!waiting_.empty()) AwaitRoom();
-  if (!context_.better_elsewhere || !calls_.empty() || draining_ || refusing_ || !context_.better_elsewhere()) return;
-  if (std::unique_ptr<MovingConnection> moving = Leave()) context_.move(this, std::move(moving));
+  if (!context_.better_elsewhere || !calls_.empty() || draining_ || refusing_) return;
+  Whereabouts after = whereabouts_;
+  const std::optional<std::size_t> to = context_.better_elsewhere(after);
+  if (!to) {
+    whereabouts_ = after;
+  } else if (std::unique_ptr<MovingConnection> moving = Leave()) {
+    context_.move(this, std::move(moving), *to, after);
+  }
 }
 
 void H2ServerSession::AwaitRoom() {

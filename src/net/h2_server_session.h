@@ -31,7 +31,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection {
   ~H2ServerSession() override;
 
   void Start(std::string_view first_bytes);
-  void Continue(nghttp2_session* moved);  // in the place of Start
+  void Continue(nghttp2_session* moved, Whereabouts whereabouts);  // in the place of Start
   void Drain() override;
   void Abort() override;
   void AbortIfStuck(std::uint64_t since_ns) override;
@@ -81,6 +81,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection {
     int strikes = 0;
     bool reset = false;  // headers or data were sent since the last ping
   } pings_;
+  Whereabouts whereabouts_;
   bool draining_ = false;
   bool refusing_ = false;  // a last GOAWAY is on its way; close after it
 };

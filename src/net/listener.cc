@@ -202,8 +202,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
 
   // Counts a connection for another listener, and calls `take` with that on its thread.
   template <class Take>
-  void HandOver(Take take) {
-    Impl* const taker = Taker();
+  static void HandOver(Impl* taker, Take take) {
     ++taker->assigned;
     boost::asio::post(taker->context.reactor.context(), [taker, take = std::move(take)]() mutable {
       if (taker->accepting) return take(*taker);
@@ -211,14 +210,25 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     });
   }
 
-  void Move(ServerConnection* from, std::unique_ptr<MovingConnection> moving) {
+  std::optional<std::size_t> BetterElsewhere(Whereabouts& whereabouts) const {
+    const Impl& first = *port->front();
+    if (const std::optional<std::size_t> goal = whereabouts.Goal(number)) {
+      return *goal != number && *goal < port->size() && (*port)[*goal]->accepting ? goal : std::nullopt;
+    }
+    // Two others may have seen the same room.
+    const bool goes =
+        number == 0 ? assigned > limits.connections_kept || Crowded() : first.accepting && first.HasRoom();
+    return goes ? std::optional(Taker()->number) : std::nullopt;
+  }
+
+  void Move(ServerConnection* from, std::unique_ptr<MovingConnection> moving, std::size_t to, Whereabouts whereabouts) {
     Forget(from);
-    HandOver([moving = std::move(moving)](Impl& taker) {
+    HandOver((*port)[to], [moving = std::move(moving), whereabouts](Impl& taker) {
       ++taker.metrics.connections_open;
       moving->stream->Attach(taker.context.reactor);
       const auto session = std::make_shared<H2ServerSession>(taker.context, std::move(moving->stream));
       taker.connections.emplace(session.get(), session);
-      session->Continue(std::exchange(moving->session, nullptr));
+      session->Continue(std::exchange(moving->session, nullptr), whereabouts);
     });
   }
 
@@ -238,7 +248,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
       ++assigned;
       return Add(Wrap(std::move(socket), tls.get(), {address}));
     }
-    HandOver([socket = std::move(socket), tls, address](Impl& taker) mutable {
+    HandOver(Taker(), [socket = std::move(socket), tls, address](Impl& taker) mutable {
       taker.Add(taker.Wrap(std::move(socket), tls.get(), {address}));
     });
   }
@@ -287,6 +297,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   ServerLimits limits;
   // All listeners of the port; the first accepts.
   std::shared_ptr<std::vector<Impl*>> port = std::make_shared<std::vector<Impl*>>(1, this);
+  std::size_t number = 0;                 // its place among them
   std::atomic<std::size_t> assigned = 0;  // its connections, with those on their way to it
   std::atomic<bool> accepting = true;
   ServerMetrics metrics;
@@ -325,15 +336,11 @@ Result<std::uint16_t> Listener::Bind(const std::string& host, std::uint16_t port
 }
 
 void Listener::ShareWith(Listener& other) {
-  Impl* const first = impl_.get();
-  // Two others may have seen the same room.
-  first->context.better_elsewhere = [first] {
-    return first->assigned > first->limits.connections_kept || first->Crowded();
-  };
-  other.impl_->context.better_elsewhere = [first] { return first->accepting && first->HasRoom(); };
-  for (Impl* const impl : {first, other.impl_.get()}) {
-    impl->context.move = [impl](ServerConnection* from, auto moving) { impl->Move(from, std::move(moving)); };
+  for (Impl* const impl : {impl_.get(), other.impl_.get()}) {
+    impl->context.better_elsewhere = std::bind_front(&Impl::BetterElsewhere, impl);
+    impl->context.move = std::bind_front(&Impl::Move, impl);
   }
+  other.impl_->number = impl_->port->size();
   impl_->port->push_back(other.impl_.get());
   other.impl_->port = impl_->port;
   other.impl_->context.held.Join(impl_->context.held);

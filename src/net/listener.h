@@ -8,14 +8,17 @@
 //  2. After Close no service is called any more.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/result.h"
 #include "base/time_histogram.h"
@@ -101,6 +104,29 @@ class ServerConnection {
   virtual const Entrance* entrance() const = 0;
 };
 
+// Where a connection belongs among the listeners that share its port, by their numbers; 0 accepts.
+class Whereabouts {
+ public:
+  void Note(std::uint16_t preferred) {  // of each call; 0: it does not care
+    agreeing_ = preferred == last_ ? std::min(agreeing_ + 1, kAgreeing) : 1;
+    last_ = preferred;
+    if (agreeing_ == kAgreeing) wanted_ = preferred;
+  }
+  // Which one it is to be with, asked of the one that it is with. Empty: the listeners know best.
+  std::optional<std::size_t> Goal(std::size_t here) {
+    if (wanted_ == 0) return std::exchange(origin_, std::nullopt);
+    if (!origin_) origin_ = static_cast<std::uint16_t>(here);
+    return wanted_;
+  }
+
+ private:
+  static constexpr int kAgreeing = 3;  // calls in a row: who asks several spaces in turn stays where it is
+
+  int agreeing_ = 0;
+  std::uint16_t last_ = 0, wanted_ = 0;
+  std::optional<std::uint16_t> origin_;  // from where it was called away
+};
+
 // What a connection knows of its listener.
 struct ServerContext {
   Reactor& reactor;
@@ -113,9 +139,9 @@ struct ServerContext {
   std::function<void(ServerConnection*)> forget;           // the connection is closed
   std::function<void(const std::string& who, const std::string& why)> complain;      // into the log, not too often
   std::function<void(ServerConnection*, std::shared_ptr<ServerConnection>)> become;  // the first is now the second
-  // Of a listener that shares its port: whether a connection should go to another, and one that does.
-  std::function<bool()> better_elsewhere = nullptr;
-  std::function<void(ServerConnection*, std::unique_ptr<MovingConnection>)> move = nullptr;
+  // Of a listener that shares its port: to which a connection should go, if any, and one that does.
+  std::function<std::optional<std::size_t>(Whereabouts&)> better_elsewhere = nullptr;
+  std::function<void(ServerConnection*, std::unique_ptr<MovingConnection>, std::size_t to, Whereabouts)> move = nullptr;
   SharedSum held = {};
   SharedSum unfinished = {};
 
@@ -140,7 +166,7 @@ class Listener {
                              std::shared_ptr<env::TlsContext> tls = nullptr);
   // `other`, of another reactor, takes connections that this one accepts: each goes to who has the fewest.
   // This one keeps connections_kept while the others have few, and shakes no hands for TLS. To keep it so, those of
-  // HTTP/2 move either way when no call is open.
+  // HTTP/2 move either way when no call is open; also to where their calls prefer (ServerCall::Prefer).
   // Before that reactor runs; no reactor of the port runs any more when the first of its listeners is destroyed. Each
   // is drained and closed by itself.
   void ShareWith(Listener& other);

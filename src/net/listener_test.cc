@@ -36,6 +36,20 @@ TEST(ListenerTest, WhoConnectsToABoundPortIsServedOnceItAccepts) {
   while (listener.metrics().connections_accepted == 0) ASSERT_EQ(context.run_one(), 1u);
 }
 
+TEST(WhereaboutsTest, AConnectionFollowsCallsThatAgreeAndComesBack) {
+  Whereabouts whereabouts;
+  const auto goal_after = [&](std::initializer_list<std::uint16_t> calls, std::size_t here) {
+    for (const std::uint16_t preferred : calls) whereabouts.Note(preferred);
+    return whereabouts.Goal(here);
+  };
+  EXPECT_EQ(goal_after({2, 3, 2, 2, 0, 3, 3}, 1), std::nullopt);
+  EXPECT_EQ(goal_after({3}, 1), 3u);
+  EXPECT_EQ(goal_after({0, 0, 2}, 3), 3u);
+  EXPECT_EQ(goal_after({2, 2}, 3), 2u);
+  EXPECT_EQ(goal_after({0, 0, 0}, 2), 1u);
+  EXPECT_EQ(goal_after({}, 1), std::nullopt);
+}
+
 class SocketFileTest : public testing::Test {
  protected:
   SocketFileTest() { std::filesystem::remove(path_); }

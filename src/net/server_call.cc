@@ -180,6 +180,7 @@ void ServerCallImpl::OpenPlain(RequestHead& head) {
 void ServerCallImpl::OpenHandler(std::string_view path) {
   ++session_.context_.metrics.calls_opened;
   if (session_.context_.grpc != nullptr) handler_ = session_.context_.grpc->Open(path, *this);
+  session_.whereabouts_.Note(preferred_);
   if (handler_ != nullptr) {
     method_ = &session_.context_.metrics.MethodOf(path);
     ++method_->started;

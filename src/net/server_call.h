@@ -59,6 +59,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   std::string peer() const override;
   const Entrance* entrance() const override;
   std::string certificate_name() const override;
+  void Prefer(std::size_t listener) override { preferred_ = static_cast<std::uint16_t>(listener); }
   // For H2Exchange, before Finish: the answer's head, and bytes of its body.
   void BeginPlain(const HttpResponse& head);
   void SendPlain(std::string bytes);
@@ -112,6 +113,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   std::unique_ptr<Waiting> waiting_;  // set while the connection's output is over its cap
   std::function<void()> start_;       // of WhenRoom, while it waits
   AnswerSize start_size_ = AnswerSize::kSmall;
+  std::uint16_t preferred_ = 0;
   std::size_t reserved_ = 0;
   struct {
     bool plain : 1 = false;      // no gRPC: an H2Exchange handles it
