@@ -1,0 +1,111 @@
+// Strand: an executor that moves. Its tasks run one after another, at home or on the reactor that it is lent to, and
+// its timers go with it. All that belongs to one space runs on one, so the space needs no locks wherever it is.
+//
+// Made by fleet::Site, lent by fleet::remote::Lender. Thread rule: Post from any thread; Lend, Recall and Keep at home;
+// the rest from its own tasks, or at home. While it is not lent, home may touch all that its tasks may.
+// Invariants:
+//  1. Posted tasks keep their order over any moves. So do dispatched ones, and those that go ToHome.
+//  2. When Recall returns, none of its tasks runs elsewhere, and home sees all that they did. Tasks wait for nobody, so
+//     that takes as long as one of its turns at most.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "env/clock.h"
+#include "env/executor.h"
+
+namespace quorate::edge {
+
+class Strand final : public std::enable_shared_from_this<Strand>, private env::Executor {
+ public:
+  using Task = std::function<void()>;
+
+  // One that is not `movable` is never lent, and costs nothing: its executor is home's.
+  Strand(env::Executor& home, const env::Clock& clock, bool movable) : home_(home), clock_(clock), movable_(movable) {}
+
+  env::Executor& executor() { return movable_ ? *this : home_; }
+  bool movable() const { return movable_; }
+  bool lent() const { return lent_; }
+  bool IsWithCaller() const { return !lent_ || running_away == this; }
+  static bool CallerIsAway() { return running_away != nullptr; }  // in a task of one that is lent
+
+  void Lend(env::Executor& reactor);  // REQUIRES that it is neither lent nor kept, and not from its own tasks
+  void Recall();
+  // Recalls it; it is kept until the last copy of the result is gone.
+  [[nodiscard]] std::shared_ptr<const void> Keep();
+  bool kept() const { return keepers_.use_count() > 1; }
+  bool TakeWasKept() { return std::exchange(was_kept_, false) || kept(); }  // since the last call
+
+  // Each runs `task` from inside while the strand is at home and nothing would be overtaken.
+  // From home, on the strand: as Executor::Dispatch.
+  template <class Work>
+  void FromHome(Work&& task) {
+    !lent_&& incoming_ == 0 ? task() : SendIn(std::forward<Work>(task));
+  }
+  // From the strand, at home. `task` touches nothing of the strand's owners.
+  template <class Work>
+  void ToHome(Work&& task) {
+    !lent_&& outgoing_ == 0 ? task() : SendOut(std::forward<Work>(task));
+  }
+  // From the strand, at home and with the strand there: for what is out of the ordinary.
+  void GoHome(Task task = [] {});
+
+ private:
+  struct Timer {
+    std::uint64_t due_ns = 0;
+    Task task;
+    std::uint64_t stay = 0;  // in which it was set on a reactor
+    env::TimerId there = 0;
+  };
+
+  void Post(Task task) override;
+  void Dispatch(Task task) override { FromHome(std::move(task)); }
+  env::TimerId After(std::uint64_t delay_ns, Task task) override;
+  void Cancel(env::TimerId timer) override;
+
+  void Move(env::Executor& to);
+  void Schedule(std::unique_lock<std::mutex> lock);
+  template <class Work>
+  void Enter(std::uint64_t stay, Work work);
+  void RunPosted();
+  void Set(env::TimerId id, Timer& timer, std::uint64_t delay_ns);
+  void SetTimersAnew();
+  void SendIn(Task task);
+  void SendOut(Task task);
+  void RunAtHome();
+
+  static inline thread_local const Strand* running_away = nullptr;
+
+  env::Executor& home_;
+  const env::Clock& clock_;
+  const bool movable_;
+
+  // Changed by home under both locks. Stays are numbered: what was left with a reactor in a former one does nothing.
+  bool lent_ = false;
+  bool scheduled_ = false;  // but this, under mutex_ alone: where_ will run what is posted
+  env::Executor* where_ = &home_;
+  std::uint64_t stay_ = 1;
+  std::atomic<std::uint64_t> open_stay_ = 1;                // in which tasks may still begin
+  std::atomic<std::uint32_t> incoming_ = 0, outgoing_ = 0;  // that have yet to run
+
+  std::mutex running_;  // held while tasks run
+  std::vector<Task> turn_;
+  std::map<env::TimerId, Timer> timers_;
+  env::TimerId last_timer_ = 0;
+  std::uint64_t timers_stay_ = 1;
+
+  std::mutex mutex_;
+  std::vector<Task> posted_, for_home_;
+
+  std::shared_ptr<const void> keepers_;
+  bool was_kept_ = false;
+};
+
+}  // namespace quorate::edge

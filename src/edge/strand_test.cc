@@ -1,0 +1,122 @@
+#include "edge/strand.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <optional>
+#include <random>
+#include <thread>
+#include <vector>
+
+#include "env/posix/asio_executor.h"
+#include "env/posix/posix_clock.h"
+
+namespace quorate::edge {
+namespace {
+
+constexpr std::uint64_t kPatienceNs = 60'000'000'000;
+
+class OtherReactor {
+ public:
+  OtherReactor() = default;
+  ~OtherReactor() {
+    executor.Post([this] { executor.Stop(); });
+    thread.join();
+  }
+  OtherReactor(const OtherReactor&) = delete;
+  OtherReactor& operator=(const OtherReactor&) = delete;
+
+  env::AsioExecutor executor;
+  std::thread thread{[this] { executor.Run(); }};
+};
+
+class StrandTest : public testing::Test {
+ protected:
+  // Runs `task` on the strand, and waits for what it tells home.
+  template <class Task>
+  auto Ask(Task task) {
+    std::optional<decltype(task())> told;
+    strand_->executor().Post([&] { strand_->ToHome([&told, answer = task()] { told = answer; }); });
+    EXPECT_TRUE(home_.RunUntil([&] { return told.has_value(); }, kPatienceNs));
+    return told.value();
+  }
+
+  env::PosixClock clock_;
+  env::AsioExecutor home_;
+  const std::shared_ptr<Strand> strand_ = std::make_shared<Strand>(home_, clock_, true);
+  std::array<OtherReactor, 2> others_;
+};
+
+TEST_F(StrandTest, RunsWhereItIsLent) {
+  const auto where = [] { return std::this_thread::get_id(); };
+  EXPECT_EQ(Ask(where), where());
+  strand_->Lend(others_[0].executor);
+  EXPECT_FALSE(strand_->IsWithCaller());
+  EXPECT_EQ(Ask(where), others_[0].thread.get_id());
+  EXPECT_TRUE(Ask([this] { return strand_->IsWithCaller() && Strand::CallerIsAway(); }));
+  const std::shared_ptr<const void> kept = strand_->Keep();
+  EXPECT_TRUE(strand_->kept());
+  EXPECT_EQ(Ask(where), where());
+}
+
+TEST_F(StrandTest, AtHomeNothingWaits) {
+  int ran = 0;
+  strand_->FromHome([&] { ++ran; });
+  strand_->ToHome([&] { ++ran; });
+  strand_->GoHome([&] { ++ran; });
+  EXPECT_EQ(ran, 3);
+  EXPECT_EQ(&Strand(home_, clock_, false).executor(), &home_);
+}
+
+TEST_F(StrandTest, GoesHomeWhenItAsksTo) {
+  strand_->Lend(others_[0].executor);
+  std::optional<bool> lent_then;
+  strand_->executor().Post([&] { strand_->GoHome([&] { lent_then = strand_->lent(); }); });
+  ASSERT_TRUE(home_.RunUntil([&] { return lent_then.has_value(); }, kPatienceNs));
+  EXPECT_EQ(lent_then, false);
+}
+
+TEST_F(StrandTest, WhatAReactorThatStandsStillWasGivenIsDoneAtHome) {
+  env::AsioExecutor never_runs;
+  std::vector<int> order;
+  strand_->executor().After(0, [&] { order.push_back(3); });
+  strand_->Lend(never_runs);
+  strand_->FromHome([&] { order.push_back(1); });
+  strand_->Recall();
+  strand_->FromHome([&] { order.push_back(2); });
+  ASSERT_TRUE(home_.RunUntil([&] { return order.size() == 3; }, kPatienceNs));
+  EXPECT_EQ(order, (std::vector{1, 2, 3}));
+}
+
+// The counters are plain: under tsan this also shows that no two threads have the strand at once.
+TEST_F(StrandTest, KeepsEveryOrderAndEveryTimerOverManyMoves) {
+  constexpr int kEach = 20'000;
+  int dispatched = 0, posted = 0, sent = 0, received = 0, rung = 0, all = 0;
+  const auto in_turn = [&](int& counter, int number) {
+    EXPECT_EQ(counter++, number);
+    ++all;
+    strand_->ToHome([&received, mine = sent++] { EXPECT_EQ(received++, mine); });
+  };
+  std::thread third([&] {
+    for (int i = 0; i < kEach; ++i) strand_->executor().Post([&, i] { in_turn(posted, i); });
+  });
+  std::mt19937 random(1);
+  int given = 0;
+  std::function<void()> turn = [&] {
+    strand_->FromHome([&, i = given++] {
+      in_turn(dispatched, i);
+      strand_->executor().After(i % 7 * 10'000, [&] { in_turn(rung, rung); });
+      strand_->executor().Cancel(strand_->executor().After(0, [] { ADD_FAILURE() << "it was cancelled"; }));
+    });
+    if (random() % 8 == 0) strand_->lent() ? strand_->Recall() : strand_->Lend(others_[random() % 2].executor);
+    if (given < kEach) home_.Post(turn);
+  };
+  home_.Post(turn);
+  EXPECT_TRUE(home_.RunUntil([&] { return received == 3 * kEach; }, kPatienceNs));
+  third.join();
+  strand_->Recall();
+  EXPECT_EQ((std::array{dispatched, posted, rung, all}), (std::array{kEach, kEach, kEach, 3 * kEach}));
+}
+
+}  // namespace
+}  // namespace quorate::edge
