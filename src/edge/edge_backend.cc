@@ -7,20 +7,31 @@
 namespace quorate::edge {
 
 EdgeBackend::EdgeBackend(Home& home, env::Executor& executor, Intake intake)
-    : own_crossing_(std::make_unique<Crossing>(home, executor, std::move(intake))),
-      crossing_(*own_crossing_),
+    : own_window_(std::make_unique<Window>(executor, std::move(intake))),
+      crossing_(home, executor, own_window_.get()),
       home_(home),
       group_(home.backend()),
       watches_(group_, crossing_, executor) {}
 
-EdgeBackend::EdgeBackend(Home& home, Shortcuts& onward, env::Executor& executor, Crossing& crossing)
-    : crossing_(crossing),
+EdgeBackend::EdgeBackend(Home& home, Shortcuts& onward, env::Executor& executor, Window* window)
+    : crossing_(home, executor, window),
       home_(home),
       group_(home.backend()),
       onward_(&onward),
       watches_(group_, crossing_, executor) {}
 
 EdgeBackend::~EdgeBackend() = default;
+
+// There, back and there again; and not from a task that one of its own mailboxes runs.
+void EdgeBackend::Retire(std::shared_ptr<EdgeBackend> backend, std::shared_ptr<const void> group) {
+  Crossing& way = backend->crossing_;
+  env::Executor& there = backend->home_.executor();
+  way.ToHome([&way, &there, parts = std::pair(std::move(group), std::move(backend))]() mutable {
+    way.ToEdge([&way, &there, parts = std::move(parts)]() mutable {
+      way.ToHome([&there, parts = std::move(parts)]() mutable { there.Post([parts = std::move(parts)] {}); });
+    });
+  });
+}
 
 void EdgeBackend::Propose(const coord::RequestContext& context, coord::Command command,
                           std::function<void(Result<coord::CommandOutcome>)> done) {

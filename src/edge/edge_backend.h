@@ -26,10 +26,11 @@ namespace quorate::edge {
 class EdgeBackend final : public coord::Backend, public Shortcuts {
  public:
   EdgeBackend(Home& home, env::Executor& executor, Intake intake = {});
-  // Of a space, over the edge's one crossing. It is made on the edge's thread, and may be destroyed on home's once it
-  // was idle() and a task has gone home, back, and home again.
-  EdgeBackend(Home& home, Shortcuts& onward, env::Executor& executor, Crossing& crossing);
+  // Of a space, within the edge's one window, if it has any. It is made on the edge's thread.
+  EdgeBackend(Home& home, Shortcuts& onward, env::Executor& executor, Window* window);
   ~EdgeBackend() override;
+  // Destroys one that is idle(), and then `group`, behind all that is under way for it.
+  static void Retire(std::shared_ptr<EdgeBackend> backend, std::shared_ptr<const void> group);
 
   void Propose(const coord::RequestContext& context, coord::Command command,
                std::function<void(Result<coord::CommandOutcome>)> done) override;
@@ -72,8 +73,8 @@ class EdgeBackend final : public coord::Backend, public Shortcuts {
 
   void WeighAndRead(SmallReads::Trip& trip);  // at home
 
-  const std::unique_ptr<Crossing> own_crossing_;
-  Crossing& crossing_;
+  const std::unique_ptr<Window> own_window_;
+  Crossing crossing_;
   Home& home_;
   coord::Backend& group_;              // touched at home only
   Shortcuts* const onward_ = nullptr;  // the same; of a group that may be on another node

@@ -1,11 +1,13 @@
-// Home: a group as all its edges know it: the backend, the thread that it lives in, and its newest ClusterView.
+// Home: a group as all its edges know it: the backend, the executor that it lives on, and its newest ClusterView.
 //
-// Made by server/reactors, one for all edges. Thread rule: the group's thread, but for Refresh.
+// Made by server/reactors and by the backends of spaces, one for all edges. Thread rule: the group's executor, but for
+// Refresh and the numbers of reactors.
 // Invariant: whoever owns it publishes after applying and before answering, and mailboxes do before they send. So no
 // edge sees an older view than a client was told of, by whichever reactor: "users are asked for" holds at once for all.
 #pragma once
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <mutex>
 
@@ -38,6 +40,9 @@ class Home {
     const std::lock_guard lock(mutex_);
     *copy = {view_, version_};
   }
+
+  // By their numbers, 0 for the home thread: where the group's connections are best, and where one was lately.
+  std::atomic<std::size_t> reactor = 0, asked_from = 0;
 
  private:
   coord::Backend& backend_;

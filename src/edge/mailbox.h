@@ -3,7 +3,7 @@
 //
 // Used by the parts of EdgeBackend, and by server/reactors. Thread rule: the sender's thread; tasks run, and are
 // destroyed, on the receiver's. Neither executor runs any more once the mailbox is gone.
-// Invariant: tasks run in the order in which they were added. How many may wait is the senders' care (crossing.h,
+// Invariant: tasks run in the order in which they were added. How many may wait is the senders' care (window.h,
 // watches.h).
 #pragma once
 

@@ -36,7 +36,7 @@ void Budget::BoundBacklog() {
   std::uint64_t sum = 0;
   for (const auto& [group, copy] : copies_.all()) {
     copy->Hold(false);
-    sum += backlogs.emplace_back(copy->host().machine().backlog_bytes(), group).first;
+    sum += backlogs.emplace_back(copy->backlog_bytes(), group).first;
   }
   const std::uint64_t bound = site_.options.backlog_bytes;
   written_ = sum > bound;
@@ -52,42 +52,47 @@ void Budget::BoundBacklog() {
 }
 
 void Budget::DivideCache() {
-  struct Claim {
+  struct Need {
     std::uint64_t bytes, weight;
-    coord::Machine* machine;
+    Copy* copy;
   };
-  std::vector<Claim> claims;
+  std::vector<Need> needs;
   std::uint64_t weights = 0;
   std::uint64_t left = site_.options.cache_bytes;
   const std::uint64_t to_grow = left / (4 * copies_.all().size());
   for (const auto& [group, copy] : copies_.all()) {
-    coord::Machine& machine = copy->host().machine();
-    claims.push_back({2 * machine.size_bytes() + to_grow, copy->load() == 0 ? 1 : kBusyWeight, &machine});
-    weights += claims.back().weight;
+    needs.push_back({2 * copy->size_bytes() + to_grow, copy->load() == 0 ? 1 : kBusyWeight, copy.get()});
+    weights += needs.back().weight;
   }
-  std::ranges::stable_sort(claims, {}, [](const Claim& claim) { return claim.bytes / claim.weight; });
-  for (const Claim& claim : claims) {
-    const std::uint64_t given = std::min(claim.bytes, left / weights * claim.weight);
-    claim.machine->LimitCache(given);
+  std::ranges::stable_sort(needs, {}, [](const Need& need) { return need.bytes / need.weight; });
+  for (const Need& need : needs) {
+    const std::uint64_t given = std::min(need.bytes, left / weights * need.weight);
+    need.copy->Tell([given](host::GroupHost& host) { host.machine().LimitCache(given); });
     left -= given;
-    weights -= claim.weight;
+    weights -= need.weight;
   }
 }
 
-host::GroupHost* Budget::HostOf(GroupId group) const {
-  if (group == coord::kFleetGroup) return &site_.first_group;
-  const Copy* copy = copies_.Find(group);
-  return copy == nullptr ? nullptr : &copy->host();
+void Budget::Tell(GroupId group, std::function<void(host::GroupHost&)> task) const {
+  if (group == coord::kFleetGroup) return task(site_.first_group);
+  if (Copy* copy = copies_.Find(group)) copy->Tell(std::move(task));
 }
 
 void Budget::Flush(GroupId group, bool release) {
-  host::GroupHost* host = HostOf(group);
-  if (host == nullptr || !flushing_.insert(group).second) return;
-  host->machine().FlushAll([this, group, release, alive = std::weak_ptr<const bool>(alive_)](const Status&) {
-    if (alive.expired()) return;
-    flushing_.erase(group);
-    if (host::GroupHost* flushed = HostOf(group); flushed != nullptr && release) flushed->group().ReleaseAll();
+  const Copy* copy = copies_.Find(group);
+  if ((copy == nullptr && group != coord::kFleetGroup) || !flushing_.insert(group).second) return;
+  const auto flushed = [this, group, release, alive = std::weak_ptr<const bool>(alive_)] {
+    if (!alive.expired()) OnFlushed(group, release);
+  };
+  Tell(group, [flushed, strand = copy == nullptr ? nullptr : &copy->strand()](host::GroupHost& host) {
+    host.machine().FlushAll(
+        [flushed, strand](const Status&) { strand == nullptr ? flushed() : strand->ToHome(flushed); });
   });
+}
+
+void Budget::OnFlushed(GroupId group, bool release) {
+  flushing_.erase(group);
+  if (release) Tell(group, [](host::GroupHost& host) { host.group().ReleaseAll(); });
 }
 
 }  // namespace quorate::fleet

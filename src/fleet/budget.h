@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -27,11 +28,13 @@ class Budget final : private CopiesObserver {
  private:
   void OnCopyBegun(Copy& copy) override;
   void OnApplied(Copy&) override { written_ = true; }
+  void OnReport(Copy&) override { written_ = true; }
   void OnCopyEnds(Copy& copy) override { flushing_.erase(copy.spec().group); }
   void BoundBacklog();
   void DivideCache();
   void Flush(GroupId group, bool release);
-  host::GroupHost* HostOf(GroupId group) const;
+  void OnFlushed(GroupId group, bool release);
+  void Tell(GroupId group, std::function<void(host::GroupHost&)> task) const;
 
   Site& site_;
   Copies& copies_;

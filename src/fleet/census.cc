@@ -27,22 +27,6 @@ Writer CensusFrame(CensusWord word, GroupId group, std::uint64_t number) {
   return out;
 }
 
-CopyReport ReportOf(const Copy& copy) {
-  const replica::GroupStatus status = copy.host().group().status();
-  const coord::Machine& machine = copy.host().machine();
-  return {.group = copy.spec().group,
-          .copy = copy.spec().self,
-          .leads = copy.leads(),
-          .votes = copy.serves(),
-          .asleep = status.asleep,
-          .alarmed = !machine.alarms().empty(),
-          .term = status.leadership.ballot.number,
-          .applied = status.applied,
-          .revision = machine.revision(),
-          .size_bytes = machine.size_bytes(),
-          .load = copy.load()};
-}
-
 }  // namespace
 
 Census::Census(Site& site, Copies& copies) : site_(site), copies_(copies) {
@@ -57,7 +41,7 @@ Census::~Census() {
 std::vector<CopyReport> Census::Own(GroupId only) const {
   std::vector<CopyReport> reports;
   for (const auto& [group, copy] : copies_.all()) {
-    if (!only || group == only) reports.push_back(ReportOf(*copy));
+    if (!only || group == only) reports.push_back(copy->figures());
   }
   for (const auto& [group, broken] : copies_.broken()) {
     if (only && group != only) continue;
@@ -91,7 +75,9 @@ void Census::AskToLead(const coord::Space& space, ReplicaId node) {
 
 void Census::HandOver(GroupId group, ReplicaId node) {
   Copy* copy = copies_.Find(group);
-  if (copy != nullptr && copy->leads()) copy->MoveLeader(node, site_.now_ns() + kCensusNs, [](const Status&) {});
+  if (copy == nullptr) return;
+  copy->strand().Recall();
+  if (copy->leads()) copy->MoveLeader(node, site_.now_ns() + kCensusNs, [](const Status&) {});
 }
 
 void Census::OnFrame(ReplicaId node, Bytes body) {

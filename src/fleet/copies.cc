@@ -127,8 +127,7 @@ void Copies::Plant(const CopySpec& spec, consensus::SnapshotMeta state) {
 
 void Copies::Run(const CopySpec& spec) {
   const auto applied = [this](Copy& copy) {
-    if (ending_.contains(copy.spec().group)) return;
-    for (CopiesObserver* observer : observers_) observer->OnApplied(copy);
+    if (!ending_.contains(copy.spec().group)) TellApplied(copy);
   };
   const auto damaged = [this, group = spec.group](const Status& why) {
     site_.node.executor.Post(WhileRunning([this, group, why] {
@@ -141,6 +140,16 @@ void Copies::Run(const CopySpec& spec) {
   followed_[spec.group] = 0;
   if (const coord::Space* space = site_.table().Find(spec.group)) copy.Follow(*space);
   for (CopiesObserver* observer : observers_) observer->OnCopyBegun(copy);
+}
+
+void Copies::TellApplied(Copy& copy) {
+  for (CopiesObserver* observer : observers_) observer->OnApplied(copy);
+}
+
+void Copies::OnReport(GroupId group, const Copy::Figures& figures) {
+  Copy& copy = *running_.at(group);
+  copy.OnReport(figures);
+  for (CopiesObserver* observer : observers_) observer->OnReport(copy);
 }
 
 void Copies::Break(const CopySpec& spec, const Status& why) {
@@ -166,6 +175,7 @@ void Copies::End(GroupId group) {
   busy_.insert(group);
   if (broken_.erase(group) != 0) return Forget(group);
   Copy& copy = *ending_.insert(running_.extract(group)).position->second;
+  copy.strand().Recall();
   followed_.erase(group);
   for (CopiesObserver* observer : observers_) observer->OnCopyEnds(copy);
   copy.links().Cut();
@@ -217,11 +227,14 @@ void Copies::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
   const auto one_less = [left, done = std::move(done)](const Status&) {
     if (--*left == 0) done();
   };
-  for (const auto& [group, copy] : running_) copy->host().Stop(timeout_ns, one_less);
+  for (const auto& [group, copy] : running_) {
+    kept_to_stop_.push_back(copy->strand().Keep());
+    copy->host().Stop(timeout_ns, one_less);
+  }
   one_less({});
 }
 
-// ---- links
+// ---- links. All copies were recalled before one changed
 
 void Copies::OnFrame(ReplicaId node, Bytes body) {
   std::optional<CopyFrame> frame = DecodeCopyFrame(node, site_.self, body);

@@ -23,7 +23,9 @@ class CopiesObserver {
   virtual ~CopiesObserver() = default;
   virtual void OnTableChanged() {}
   virtual void OnCopyBegun(Copy&) {}
-  virtual void OnApplied(Copy&) {}  // after its turn's events, before the answers
+  virtual void OnApplied(Copy&) {
+  }  // after its turn's events, before the answers; not while it is lent, but when it is back
+  virtual void OnReport(Copy&) {}  // of one that is lent
   // Find knows it no more. Its proposals, barriers and reads are still answered; all else is to be let go now.
   virtual void OnCopyEnds(Copy&) {}
 };
@@ -48,7 +50,11 @@ class Copies final : private ChannelListener {
   void Unreserve(GroupId group) { DropRows(group); }
   void Plant(const CopySpec& spec, consensus::SnapshotMeta state);  // it begins with what the store has
 
-  Copy* Find(GroupId group) const;
+  // ---- for Lender
+  void TellApplied(Copy& copy);
+  void OnReport(GroupId group, const Copy::Figures& figures);
+
+  Copy* Find(GroupId group) const;  // it may be lent
   const std::map<GroupId, std::unique_ptr<Copy>>& all() const { return running_; }
   // Those that did not open, or are damaged. The node serves the others.
   struct Broken {
@@ -94,6 +100,7 @@ class Copies final : private ChannelListener {
   } seen_;
   std::map<GroupId, std::uint64_t> followed_;  // the version of its row that each running copy was shown
   bool look_again_ = false;
+  std::vector<std::shared_ptr<const void>> kept_to_stop_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -23,7 +23,10 @@ Result<std::unique_ptr<Copy>> Copy::Open(Site& site, CopySpec spec, Sinks sinks)
 
 Status Copy::Start(Sinks sinks) {
   const host::NodeServices& node = site_.node;
-  Result<std::unique_ptr<store::Engine>> engine = site_.store.Open(spec_.group, node.log.first(spec_.group));
+  env::Executor& executor = strand_->executor();
+  wal::Journal& log = strand_->movable() ? static_cast<wal::Journal&>(log_) : node.log;
+  Result<std::unique_ptr<store::Engine>> engine =
+      site_.store.OpenOn(executor, spec_.group, node.log.first(spec_.group));
   if (!engine.ok()) return engine.status();
   engine_ = *std::move(engine);
   coord::MachineOptions of_machine = site_.options.machine;
@@ -36,18 +39,18 @@ Status Copy::Start(Sinks sinks) {
   around.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
     applied_at_ns_ = site_.now_ns();
     stirred_ = true;
-    on_applied(*this);
+    strand_->lent() ? on_applied_away_() : on_applied(*this);
   };
   around.chores = [this] {
     stirred_ = true;
     MeetMembers();
-    steering_->Tick();
+    if (!strand_->lent()) steering_->Tick();
   };
   around.open_etcd_file = site_.options.open_etcd_file;
   if (site_.options.observe) around.observe = [this](coord::Machine& own) { return site_.options.observe(spec_, own); };
-  Result<std::unique_ptr<host::GroupHost>> host = host::GroupHost::Start(
-      Options(std::move(sinks.on_damage)), {node.log, links_, node.disk, node.executor, node.clock}, std::move(around),
-      *std::move(machine));
+  Result<std::unique_ptr<host::GroupHost>> host =
+      host::GroupHost::Start(Options(std::move(sinks.on_damage)), {log, links_, node.disk, executor, node.clock},
+                             std::move(around), *std::move(machine));
   if (!host.ok()) return host.status();
   host_ = *std::move(host);
   steering_.emplace(site_, *this);
@@ -66,13 +69,16 @@ host::HostOptions Copy::Options(Done on_damage) {
   group.core.self = spec_.self;
   group.core.initial = {spec_.voters, {}, {}};
   group.core.seed = site_.random.Next();
-  group.hold = [this] { return held_; };
-  group.may_sleep = [this] { return !leads() || (HearsAMajority() && !steering_->HasWork()); };
+  group.hold = [this] { return held_.load(std::memory_order_relaxed); };
+  group.may_sleep = [this] { return !leads() || (!strand_->lent() && HearsAMajority() && !steering_->HasWork()); };
   group.on_failure = [this, on_damage = std::move(on_damage)](const Status& why) {
-    why.code() == StatusCode::kDataLoss ? on_damage(why) : site_.options.host.group.on_failure(why);
+    strand_->GoHome(
+        std::bind_front(why.code() == StatusCode::kDataLoss ? on_damage : site_.options.host.group.on_failure, why));
   };
   if (group.on_forgetful) {
-    group.on_forgetful = [this](ReplicaId copy) { site_.options.host.group.on_forgetful(site_.NodeOf(copy)); };
+    group.on_forgetful = [this](ReplicaId copy) {
+      strand_->GoHome(std::bind_front(site_.options.host.group.on_forgetful, site_.NodeOf(copy)));
+    };
   }
   return options;
 }
@@ -82,7 +88,10 @@ void Copy::MeetMembers() {
 }
 
 void Copy::Follow(const coord::Space& space) {
+  strand_->Recall();
+  quota_bytes_ = space.quota_bytes;
   host_->backend().set_quota_bytes(space.quota_bytes);
+  steering_->Follow(space);
   for (const auto* copies : {&space.wanted, &space.leaving}) {
     for (const ReplicaId copy : *copies) links_.Meet(copy);
   }
@@ -142,15 +151,72 @@ void Copy::KeepLast(Done done) {
   });
 }
 
-std::uint64_t Copy::Requests() const {
-  const replica::GroupStatus status = host_->group().status();
+// ---- lending
+
+bool Copy::IsSteady() const {
+  return serves() && host_->present().now() && !keeping_ && steering_->IsSettled();
+}
+
+void Copy::Lend(env::Executor& reactor, std::function<void()> on_applied) {
+  reported_ = Look();
+  on_applied_away_ = std::move(on_applied);
+  strand_->Lend(reactor);
+}
+
+void Copy::Tell(std::function<void(host::GroupHost&)> task) {
+  strand_->FromHome([this, task = std::move(task), alive = std::weak_ptr(alive_)] {
+    if (!alive.expired()) task(*host_);
+  });
+}
+
+// ---- figures
+
+std::uint64_t RequestsOf(host::GroupHost& host) {
+  const replica::GroupStatus status = host.group().status();
   return status.applied.value + status.read_barriers;
+}
+
+Copy::Figures Copy::Look() const {
+  const replica::GroupStatus status = host().group().status();
+  const coord::Machine& machine = host_->machine();
+  return {{.group = spec_.group,
+           .copy = spec_.self,
+           .leads = leads(),
+           .votes = serves(),
+           .asleep = status.asleep,
+           .alarmed = !machine.alarms().empty(),
+           .term = status.leadership.ballot.number,
+           .applied = status.applied,
+           .revision = machine.revision(),
+           .size_bytes = machine.size_bytes()},
+          host_->present().now(),
+          machine.backlog_bytes(),
+          RequestsOf(*host_),
+          reads_};
+}
+
+Copy::Figures Copy::figures() const {
+  Figures figures = strand_->lent() ? reported_ : Look();
+  figures.load = load();
+  return figures;
+}
+
+std::uint64_t Copy::backlog_bytes() const {
+  return strand_->lent() ? reported_.backlog_bytes : host_->machine().backlog_bytes();
+}
+
+std::uint64_t Copy::requests() const {
+  return strand_->lent() ? reported_.requests + reported_.reads : RequestsOf(*host_) + reads_;
 }
 
 // What it executes to catch up is no load.
 void Copy::Measure() {
   const std::uint64_t before = requests_;
-  if (std::exchange(stirred_, false)) requests_ = serves() && host_->present().now() ? Requests() : 0;
+  if (strand_->lent()) {
+    requests_ = reported_.requests;
+  } else if (std::exchange(stirred_, false)) {
+    requests_ = serves() && host_->present().now() ? RequestsOf(*host_) : 0;
+  }
   load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (before == 0 || requests_ == 0 ? 0 : requests_ - before);
 }
 

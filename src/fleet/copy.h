@@ -1,15 +1,20 @@
 // Copy: one space's replica on this node: its engine, its links, its host, and what it does when it leads.
 //
-// Owned by Copies. Thread rule: the home thread. Who keeps anything of it (a watch, a download, a port) observes
-// Copies, and lets go when it ends.
+// Owned by Copies. Thread rule: its strand, which is at home unless it is lent (remote/lender.h); the last part below
+// is for home wherever the copy is. Who keeps anything of it (a watch, a download, a port) observes Copies, and lets go
+// when it ends.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 
 #include "fleet/copy_links.h"
+#include "fleet/copy_log.h"
 #include "fleet/copy_spec.h"
+#include "fleet/report.h"
 #include "fleet/site.h"
 #include "fleet/steering.h"
 
@@ -21,12 +26,21 @@ class Copy {
     std::function<void(Copy&)> on_applied;  // as host::Surroundings'
     Done on_damage;                         // of this copy's own state
   };
+  struct Figures : CopyReport {
+    bool present = false;
+    std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
+  };
+
   // Blocks while it reads what the store has. REQUIRES that its group has begun in the log.
   static Result<std::unique_ptr<Copy>> Open(Site& site, CopySpec spec, Sinks sinks);
 
-  const CopySpec& spec() const { return spec_; }
-  host::GroupHost& host() const { return *host_; }
+  host::GroupHost& host() const {
+    CHECK(strand_->IsWithCaller());
+    return *host_;
+  }
+  host::GroupHost& HostOfAHaltedNode() const { return *host_; }  // for the simulator's monitors
   CopyLinks& links() { return links_; }
+  std::int64_t quota_bytes() const { return quota_bytes_; }
 
   // It votes, as far as it knows: it is no newcomer that is still being taught.
   bool serves() const;
@@ -38,36 +52,57 @@ class Copy {
   // that was done within a second; then `done` is called from inside.
   void WithFreshClock(Done done);
   void KeepLast(Done done);  // FleetOptions::keep_last, unless that was done
-
-  // ---- for Copies and Budget
-  void Follow(const coord::Space& space);
-  void OnSilent(ReplicaId node);
-  void Hold(bool held) { held_ = held; }  // its proposals wait
-  void Measure();                         // once a second
-  std::uint64_t load() const;             // entries and read barriers a second, lately
   bool keeping() const { return keeping_; }
+  void NoteRead() { ++reads_; }
+  Figures Look() const;   // without its load
+  bool IsSteady() const;  // it needs nothing of home but log and links
+
+  // ---- at home, with the copy there
+  void OnSilent(ReplicaId node);
+  void Lend(env::Executor& reactor, std::function<void()> on_applied);  // which is called in the place of the sink
+
+  // ---- at home. Of one that is lent, the figures are those of its last report
+  const CopySpec& spec() const { return spec_; }
+  edge::Strand& strand() const { return *strand_; }
+  void Follow(const coord::Space& space);                                 // recalls it
+  void Tell(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
+  void Hold(bool held) { held_.store(held, std::memory_order_relaxed); }  // its proposals wait
+  void OnReport(const Figures& figures) { reported_ = figures; }
+  Figures figures() const;
+  std::uint64_t size_bytes() const { return strand_->lent() ? reported_.size_bytes : host_->machine().size_bytes(); }
+  std::uint64_t backlog_bytes() const;
+  std::uint64_t requests() const;  // as RequestsOf, and all reads
+  void Measure();                  // once a second
+  std::uint64_t load() const;      // entries and read barriers a second, lately
 
  private:
-  Copy(Site& site, CopySpec spec) : site_(site), spec_(std::move(spec)), links_(site.router, spec_.self) {}
+  Copy(Site& site, CopySpec spec) : site_(site), spec_(std::move(spec)) {}
   Status Start(Sinks sinks);
   host::HostOptions Options(Done on_damage);
   void MeetMembers();
   bool HearsAMajority() const;
-  std::uint64_t Requests() const;
 
   Site& site_;
   const CopySpec spec_;
-  CopyLinks links_;
+  const std::shared_ptr<edge::Strand> strand_ = site_.StrandOf(spec_.group);
+  CopyLog log_{site_.node.log, *strand_};
+  CopyLinks links_{site_.router, *strand_, spec_.self};
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<host::GroupHost> host_;
   std::optional<Steering> steering_;
-  std::uint64_t applied_at_ns_ = 0;
+  std::function<void()> on_applied_away_;
+  std::int64_t quota_bytes_ = 0;
+  std::uint64_t applied_at_ns_ = 0, reads_ = 0;
   std::uint64_t requests_ = 0;  // at the last Measure
   std::uint64_t load_sum_ = 0;
   bool stirred_ = true;  // it was awake since the last Measure, which looks at no other
-  bool held_ = false;
+  std::atomic<bool> held_ = false;
   bool keeping_ = false;
   bool kept_ = false;
+  Figures reported_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
+
+std::uint64_t RequestsOf(host::GroupHost& host);  // entries and read barriers, since its start
 
 }  // namespace quorate::fleet

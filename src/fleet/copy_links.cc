@@ -30,7 +30,9 @@ void CopyLinks::Send(ReplicaId peer, Bytes frame) {
   out.PutVarint(coord::GenerationOf(self_));
   out.PutVarint(coord::GenerationOf(peer));
   out.PutRaw(frame.view());
-  router_.Send(to->node, std::move(out));
+  strand_.ToHome([&router = router_, node = to->node, link = to->link, out = std::move(out)]() mutable {
+    if (router.LinkOf(node) == link) router.Send(node, std::move(out));
+  });
 }
 
 void CopyLinks::Meet(ReplicaId copy) {
@@ -63,6 +65,13 @@ void CopyLinks::Drop(Known& known) {
 
 void CopyLinks::Deliver(CopyFrame frame) {
   if (frame.to != self_) return;
+  const LinkId link = router_.LinkOf(frame.from);
+  strand_.FromHome([this, link, frame = std::move(frame), alive = std::weak_ptr(alive_)]() mutable {
+    if (!alive.expired() && router_.LinkOf(frame.from) == link) Take(std::move(frame));
+  });
+}
+
+void CopyLinks::Take(CopyFrame frame) {
   Meet(frame.from);  // it may be newer than all that this copy has heard of
   const Known* from = On(frame.from);
   if (from != nullptr && from->copy == frame.from && from->link) {

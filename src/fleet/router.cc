@@ -36,6 +36,8 @@ void Router::Beat() {
     if (!peer.link) continue;
     if (!std::exchange(peer.talks, false)) Send(peer.node, Frame(Channel::kHeartbeat));
     if (++peer.beats_missed != silent_after_) continue;
+    before_change_();
+    peer.silent = true;
     for (const auto& [channel, listener] : listeners_) listener->OnSilent(peer.node);
   }
 }
@@ -45,18 +47,25 @@ const Router::Peer* Router::Find(ReplicaId node_or_copy) const {
   return found == peers_.end() ? nullptr : &found->second;
 }
 
+LinkId Router::LinkOf(ReplicaId node_or_copy) const {
+  const Peer* peer = Find(node_or_copy);
+  return peer == nullptr ? LinkId() : peer->link;
+}
+
 bool Router::Hears(ReplicaId node_or_copy) const {
   const Peer* peer = Find(node_or_copy);
-  return peer != nullptr && peer->link && peer->beats_missed < silent_after_;
+  return peer != nullptr && peer->link && !peer->silent;
 }
 
 void Router::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
+  before_change_();
   PeerOf(peer) = {peer, link, incarnation};
   first_group_->OnLinkUp(peer, link, incarnation);
   for (const auto& [channel, listener] : listeners_) listener->OnLinkUp(peer);
 }
 
 void Router::OnLinkDown(ReplicaId peer, LinkId link) {
+  before_change_();
   PeerOf(peer) = {peer};
   first_group_->OnLinkDown(peer, link);
   for (const auto& [channel, listener] : listeners_) listener->OnLinkDown(peer);
@@ -64,13 +73,19 @@ void Router::OnLinkDown(ReplicaId peer, LinkId link) {
 
 void Router::OnLinkRefused(ReplicaId peer) {
   first_group_->OnLinkRefused(peer);
-  if (std::exchange(PeerOf(peer).refused, true)) return;
+  if (const Peer* known = Find(peer); known != nullptr && known->refused) return;
+  before_change_();
+  PeerOf(peer).refused = true;
   for (const auto& [channel, listener] : listeners_) listener->OnLinkRefused(peer);
 }
 
 void Router::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
   Peer& from = PeerOf(peer);
   from.beats_missed = 0;
+  if (from.silent) {
+    before_change_();
+    from.silent = false;
+  }
   const std::string_view bytes = frame.view();
   if (bytes.size() >= kHeadBytes && bytes[0] == kChannelMark) {
     const auto channel = static_cast<Channel>(bytes[1]);

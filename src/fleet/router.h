@@ -1,12 +1,17 @@
 // Router: the node's links, for all that use them. Group 1 gets its frames as they came; every other frame names a
 // channel. One heartbeat for each pair of nodes stands for those that sleeping groups do not send.
 //
-// Owned by Fleet; the one listener of the node's transport. Thread rule: the home thread.
-// Invariant: a node without spaces sends nothing by itself, so an older build never meets these frames.
+// Owned by Fleet; the one listener of the node's transport. Thread rule: the home thread; spaces that are lent may ask
+// who the peers are, and whether they are heard.
+// Invariants:
+//  1. A node without spaces sends nothing by itself, so an older build never meets these frames.
+//  2. The answers to those questions change only after BeforeChange's function was called.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <utility>
 
 #include "base/bytes.h"
 #include "base/codec.h"
@@ -43,6 +48,7 @@ class Router final : public env::TransportListener {
     LinkId link = {};  // 0 = none
     Incarnation incarnation = {};
     bool refused = false;
+    bool silent = false;
     std::uint64_t beats_missed = 0;
     bool talks = false;  // in group 1, since the last beat
   };
@@ -52,12 +58,14 @@ class Router final : public env::TransportListener {
 
   void Start(env::TransportListener& first_group);          // and the transport
   void Listen(Channel channel, ChannelListener* listener);  // null: nobody does any more
+  void BeforeChange(std::function<void()> call) { before_change_ = std::move(call); }
 
   static Writer Frame(Channel channel, std::size_t body_bytes = 0);  // the body is written behind it
   void Send(ReplicaId node, Writer frame) { transport_.Send(node, Bytes(std::move(frame).Take())); }
   void Beat();
 
   const Peer* Find(ReplicaId node_or_copy) const;  // null: never met
+  LinkId LinkOf(ReplicaId node_or_copy) const;     // 0: none
   bool Hears(ReplicaId node_or_copy) const;        // linked, and not silent
   const std::map<coord::Seat, Peer>& peers() const { return peers_; }
 
@@ -72,6 +80,7 @@ class Router final : public env::TransportListener {
   env::Transport& transport_;
   const std::uint64_t silent_after_;
   env::TransportListener* first_group_ = nullptr;
+  std::function<void()> before_change_ = [] {};
   std::map<Channel, ChannelListener*> listeners_;
   std::map<coord::Seat, Peer> peers_;
 };

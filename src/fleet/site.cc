@@ -33,6 +33,17 @@ FleetOptions OptionsForSpaces(host::HostOptions of_first_group) {
   return options;
 }
 
+std::shared_ptr<edge::Strand> Site::StrandOf(GroupId group) {
+  if (strands.size() > 2 * strands_swept) {
+    std::erase_if(strands, [](const auto& one) { return one.second.expired(); });
+    strands_swept = strands.size();
+  }
+  std::shared_ptr<edge::Strand> strand = strands[group].lock();
+  if (!strand)
+    strands[group] = strand = std::make_shared<edge::Strand>(node.executor, node.clock, options.has_reactors);
+  return strand;
+}
+
 ReplicaId Site::NodeOf(ReplicaId copy) const {
   if (coord::SeatOf(copy) == coord::SeatOf(self)) return self;
   const Router::Peer* peer = router.Find(copy);

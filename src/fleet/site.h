@@ -1,15 +1,19 @@
 // Site: what all parts of fleet/ have of their node: its services, group 1, and the table of spaces in it.
 // FleetOptions: what the node's maker says.
 //
-// Owned by Fleet. Thread rule: the home thread.
+// Owned by Fleet. Thread rule: the home thread. A space that is lent uses its constants, its clock and its router.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 
+#include "base/check.h"
 #include "coord/space/table.h"
+#include "edge/strand.h"
 #include "env/random.h"
+#include "fleet/lending.h"
 #include "fleet/router.h"
 #include "host/group_host.h"
 #include "store/engine.h"
@@ -27,6 +31,8 @@ struct FleetOptions {
   std::uint64_t cache_bytes = 128 << 20;    // of all copies together
   std::uint64_t backlog_bytes = 64 << 20;   // the same: applied, and not yet in the store
   std::uint64_t linger_ns = 3'000'000'000;  // for which a copy that has ended still answers what it was asked before
+  bool has_reactors = false;                // to which spaces may be lent, from Backends::LendTo on
+  LendingOptions lending;
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The copy is there until `done`.
   std::function<void(Copy& copy, Done done)> keep_last = [](Copy&, const Done& done) { done({}); };
@@ -45,9 +51,16 @@ struct Site {
   env::Random& random;
   host::GroupHost& first_group;
   Router router;
+  std::map<GroupId, std::weak_ptr<edge::Strand>> strands = {};
+  std::size_t strands_swept = 0;  // how many were left then
+
+  std::shared_ptr<edge::Strand> StrandOf(GroupId group);  // the one of its copy and its backend
 
   // As this node has it, which may be behind. Not to be kept.
-  const coord::SpaceTable& table() const { return first_group.machine().spaces(); }
+  const coord::SpaceTable& table() const {
+    CHECK(!edge::Strand::CallerIsAway());
+    return first_group.machine().spaces();
+  }
   // The table is no older than anything that this node has ever acted on. After a start it is, until its log was
   // executed again.
   bool TableIsOfThisLife() const { return first_group.present().once(); }

@@ -41,10 +41,24 @@ Steering::Step Steering::Next() const {
   if (charter().generation == 0) return Step::kNone;
   const bool to_report = row != nullptr && row->generation == followed && row->moving();
   if (to_report && QUORATE_BUG(fleet_reports_before_the_move)) return Step::kReport;
-  const consensus::Membership& members = control_.membership();
-  if (members.voters != charter().wanted || !members.outgoing.empty() || !members.learners.empty())
-    return Step::kMembers;
+  if (!MembersAreWanted()) return Step::kMembers;
   return to_report ? Step::kReport : Step::kNone;
+}
+
+void Steering::Follow(const coord::Space& row) {
+  followed_ = {row.phase == coord::Space::Phase::kServing && !row.moving(), row.generation,
+               site_.first_group.machine().feature_level()};
+}
+
+bool Steering::IsSettled() const {
+  if (awaiting_ || !followed_.quiet || copy_.host().machine().feature_level() < followed_.level) return false;
+  if (charter().closed || followed_.generation != std::max<std::uint64_t>(charter().generation, 1)) return false;
+  return charter().generation == 0 || MembersAreWanted();
+}
+
+bool Steering::MembersAreWanted() const {
+  const consensus::Membership& members = control_.membership();
+  return members.voters == charter().wanted && members.outgoing.empty() && members.learners.empty();
 }
 
 void Steering::Tick() {

@@ -5,8 +5,8 @@
 //   report   it tells the table who votes, upon which the nodes that have left drop their copies
 //   end      a closed space that no transaction needs is saved, and taken out of the table
 //
-// Owned by Copy, which ticks it while the group is awake. Thread rule: the home thread. Each step follows from table,
-// charter and members as they are, so whoever leads next goes on.
+// Owned by Copy, which ticks it while the group is awake. Thread rule: the home thread, but for IsSettled. Each step
+// follows from table, charter and members as they are, so whoever leads next goes on.
 #pragma once
 
 #include <cstdint>
@@ -23,12 +23,15 @@ class Steering {
   Steering(Site& site, Copy& copy);
   bool HasWork() const { return Next() != Step::kNone; }
   void Tick();
+  void Follow(const coord::Space& row);  // it has changed, or the fleet's feature level has
+  bool IsSettled() const;                // whoever leads has no step to take, as of then
 
  private:
   enum class Step : std::uint8_t { kNone, kLevel, kCharter, kMembers, kReport, kEnd };
   Step Next() const;
   const coord::Charter& charter() const;
   const coord::Space* space() const;
+  bool MembersAreWanted() const;
   void ChangeMembers();
   void Report();
   void End();
@@ -43,6 +46,11 @@ class Steering {
     std::uint64_t generation = 0;
     LogIndex index;
   } sealed_;  // an entry that was proposed when the members were those of this generation
+  struct {
+    bool quiet = false;
+    std::uint64_t generation = 0;
+    std::uint32_t level = 0;
+  } followed_;
   bool awaiting_ = false;
   std::uint64_t rest_until_ns_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -112,6 +112,7 @@ class Node {
     manager_.Ready();
     manager_.Watch(executor_);
     executor_.Run();
+    spaces_->backends().LendTo({});
     serving_.reactors().Stop();
     if (!failure_.ok()) return failure_;
     LogInfo("stopping");
@@ -360,7 +361,7 @@ class Node {
         host::GroupHost::Start(options, services.Whole(), around, std::move(opened_));
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
-    spaces_.emplace(spaces::FleetNode::Parts{config_, services, *store_, random_, *host_}, options,
+    spaces_.emplace(spaces::FleetNode::Parts{config_, services, *store_, random_, *host_, edges_ > 0}, options,
                     around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();

@@ -77,6 +77,7 @@ Member& Cluster::MakeMember(ReplicaId id, consensus::Membership initial) {
   member.core.initial = std::move(initial);
   member.protocol = options_.protocol;
   member.spaces = options_.spaces;
+  member.reactors = options_.reactors;
   member.by_table = options_.by_table;
   member.skew.rate_permille = random_.Between(1000 - options_.skew_permille_max, 1000 + options_.skew_permille_max);
   member.skew.wall_offset_ns = static_cast<std::int64_t>(random_.Below(10 * kSecond));

@@ -29,6 +29,7 @@ struct ClusterOptions {
   std::uint64_t skew_permille_max = 20;  // of the clocks' rates, either way
   bool by_table = false;                 // the members follow the member table, as those of a server do
   bool spaces = false;                   // REQUIRES by_table
+  std::uint64_t reactors = 0;            // of each member, for its spaces
   bool lives = false;                    // members remember each other's, so that one may be set back
   std::uint64_t older_permille = 0;      // of the first members, whose build knows a feature level less for some time
 };

@@ -86,6 +86,8 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
   SeededRandom random = SeededRandom::ForPurpose(options.seed, "scenario");
   if (!scenario.members.empty()) cluster.members = random.Pick(scenario.members);
   cluster.spaces = scenario.has_spaces();
+  cluster.reactors =
+      SeededRandom::ForPurpose(options.seed, "reactors").Between(scenario.reactors.low, scenario.reactors.high);
   cluster.by_table = scenario.by_table || cluster.spaces;
   if (scenario.small_steps) DrawSmallSteps(random, cluster.storage);
   if (scenario.quota_kib) {

@@ -395,9 +395,9 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
     life_->book = std::make_unique<PeerBook>(id(), &told_, *life_->host, life_->executor, network_);
   }
   if (!options_.spaces) return StartOutcome::kRunning;
-  life_->spaces =
-      std::make_unique<FleetLife>(FleetLife::Parts{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_},
-                                  options, options_.storage, Hooks());
+  life_->spaces = std::make_unique<FleetLife>(
+      FleetLife::Parts{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors}, options,
+      options_.storage, Hooks());
   const Status opened = life_->spaces->Open(!damage_.keyspace && !damage_.snapshots && !damage_.log);
   return opened.ok() ? StartOutcome::kRunning : Refused(opened);
 }

@@ -67,6 +67,7 @@ const std::vector<Field>& Fields() {
       {"disk.flush_ms", 1, 1, 0.1, 5'000, 1'000, [](S s, N n) { s.flush_max_us = n[0]; }},
       {"clients.count", 1, 2, 1, 64, 1, [](S s, N n) { s.clients = ToSpan(n); }},
       {"cluster.spaces", 1, 2, 0, 64, 1, [](S s, N n) { s.spaces = ToSpan(n); }},
+      {"cluster.reactors", 1, 2, 0, 8, 1, [](S s, N n) { s.reactors = ToSpan(n); }},
       {"clients.keys", 1, 2, 1, 64, 1, [](S s, N n) { s.keys = ToSpan(n); }},
       {"clients.locks", 1, 2, 0, 16, 1, [](S s, N n) { s.lockers = ToSpan(n); }},
       {"clients.sessions", 1, 2, 0, 16, 1, [](S s, N n) { s.sessions = ToSpan(n); }},

@@ -32,6 +32,7 @@ struct Scenario {
   std::vector<std::uint64_t> members;  // how many there may be at the beginning; empty = drawn
   bool by_table = false;               // the members follow the member table, as those of a server do
   Span spaces;                         // beside the default one, with an operator and clients (sim/fleet)
+  Span reactors;                       // of each member, to which it lends spaces
   bool small_steps = false;            // every size at which the code goes another way is drawn small
   std::optional<Span> quota_kib;       // of the keyspace; an operator makes room when it was met
   std::uint64_t older_permille = 0;    // of the first members, whose build knows a feature level less at first

@@ -6,14 +6,21 @@
 #include "base/bug.h"
 #include "coord/space/texts.h"
 #include "fleet/fleet.h"
+#include "fleet/remote/kept_backend.h"
+#include "fleet/remote/lender.h"
 #include "fleet/remote/space_backend.h"
 
 namespace quorate::fleet {
 
 class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObserver {
  public:
-  explicit Parts(Fleet& fleet) : commons{fleet.site(), fleet.copies(), *this} { commons.copies.Observe(this); }
+  explicit Parts(Fleet& fleet) : commons{fleet.site(), fleet.copies(), *this} {
+    commons.copies.Observe(this);
+    commons.site.router.BeforeChange([this] { lender.RecallAll(); });
+  }
   ~Parts() override {
+    lender.RecallAll();
+    commons.site.router.BeforeChange([] {});
     for (auto& [group, space] : spaces) space.calls().Forget();  // what waits may hold a watch or a download
     commons.copies.StopObserving(this);
     if (timer_ != 0) commons.site.node.executor.Cancel(timer_);
@@ -22,6 +29,11 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
   remote::SpaceBackend* Find(GroupId group) {
     const auto found = spaces.find(group);
     return found == spaces.end() ? nullptr : &found->second;
+  }
+
+  remote::SpaceBackend* FindAtHome(GroupId group) {
+    remote::SpaceBackend* space = Find(group);
+    return space == nullptr || space->strand().lent() ? nullptr : space;
   }
 
   remote::SpaceBackend& Open(GroupId group) {
@@ -33,19 +45,26 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
 
   remote::Commons commons;
   std::map<GroupId, remote::SpaceBackend> spaces;  // that are in use
+  remote::Lender lender{commons, std::bind_front(&Parts::Open, this)};
 
  private:
   void TickLater() {
-    if (timer_ != 0 || spaces.empty()) return;
+    if (timer_ != 0 || (spaces.empty() && lender.idle())) return;
     timer_ = commons.site.node.executor.After(remote::kTickNs, [this] {
       for (auto at = spaces.begin(); at != spaces.end();) {
-        const bool used = at->second.Tick();
+        const bool used = at->second.strand().lent() || TickAtHome(at->second);
         if (!used) at->second.route().Leave();
         at = used ? std::next(at) : spaces.erase(at);
       }
+      lender.Tick();
       timer_ = 0;
       TickLater();
     });
+  }
+
+  bool TickAtHome(remote::SpaceBackend& space) {
+    if (Copy* copy = space.desk().copy()) lender.Notice(*copy);
+    return space.Tick();
   }
 
   void OnMessage(ReplicaId node, GroupId group, const Bytes& message) override {
@@ -56,11 +75,11 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
     if (say == Say::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
       for (auto& [any, space] : spaces) space.OnMessage(space.route().node(), message);
     } else if (spaces.contains(group) || commons.copies.Find(group) != nullptr) {
-      Open(group).OnMessage(node, message);
+      Open(group).courier().Deliver(node, message);
     } else if (say == Say::kView) {
-      commons.ToDesk(node, group, remote::Encode(Say::kLeave, remote::kNoId));
+      commons.lanes.Send(node, group, remote::Encode(Say::kLeave, remote::kNoId));
     } else if (say == Say::kEnter || (say >= Say::kPropose && say < Say::kView)) {
-      commons.FromDesk(node, group, remote::Encode(Say::kNotHere, id));
+      commons.lanes.Send(node, group, remote::Encode(Say::kNotHere, id));
     }
   }
   void OnLost(ReplicaId node) override {
@@ -71,11 +90,13 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
     for (auto& [group, space] : spaces) space.OnSilent(node);
   }
   void OnDrained(GroupId group) override {
-    if (remote::SpaceBackend* space = Find(group)) space->desk().OnDrained();
+    if (remote::SpaceBackend* space = FindAtHome(group)) space->desk().OnDrained();
   }
 
   void OnTableChanged() override {
-    for (auto& [group, space] : spaces) space.route().OnTableChanged();
+    for (auto& [group, space] : spaces) {
+      if (!space.strand().lent()) space.route().OnTableChanged();  // else it was recalled, had its row changed
+    }
   }
   void OnCopyBegun(Copy& copy) override {
     remote::SpaceBackend* space = Find(copy.spec().group);
@@ -85,6 +106,8 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
   }
   void OnApplied(Copy& copy) override {
     if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnApplied();
+    lender.Notice(copy);
+    TickLater();
   }
   void OnCopyEnds(Copy& copy) override {
     if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnCopyEnds();
@@ -114,13 +137,29 @@ void Backends::Resolve(const std::string& name, std::function<void(Result<GroupI
 }
 
 std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {
-  if (group != coord::kFleetGroup) return parts_->Open(group).Hold();
-  return {std::shared_ptr<void>(), &parts_->commons.site.first_group.backend()};
+  if (group == coord::kFleetGroup) return {std::shared_ptr<void>(), &parts_->commons.site.first_group.backend()};
+  remote::SpaceBackend& space = parts_->Open(group);
+  if (!space.strand().movable()) return space.Hold();
+  return std::make_shared<remote::KeptBackend>(space.strand(), space.Hold());
+}
+
+Backends::Way Backends::Reach(GroupId group) {
+  remote::SpaceBackend& space = parts_->Open(group);
+  return {space.Hold(), space, space.strand().movable() ? &space.home() : nullptr};
+}
+
+void Backends::LendTo(std::vector<env::Executor*> reactors) {
+  parts_->lender.UseReactors(std::move(reactors));
+}
+
+LendingCounts Backends::lending() const {
+  return parts_->lender.counts();
 }
 
 ReplicaId Backends::ServedBy(GroupId group) const {
   remote::SpaceBackend* space = parts_->Find(group);
-  return space == nullptr ? ReplicaId() : space->route().node();
+  if (space == nullptr) return {};
+  return space->strand().lent() ? parts_->commons.site.self : space->route().node();
 }
 
 void Backends::OnViews(std::function<void(GroupId)> changed) {
@@ -134,7 +173,7 @@ void Backends::NameAddressesBy(Addresses addresses) {
 Accounts Backends::accounts() const {
   const remote::Commons& commons = parts_->commons;
   std::uint64_t at_desks = 0;
-  for (auto& [group, space] : parts_->spaces) at_desks += space.desk().held();
+  for (auto& [group, space] : parts_->spaces) at_desks += space.strand().lent() ? 0 : space.desk().held();
   return {{"bytes asked of spaces", commons.asked.used},
           {"bytes proposed to spaces", commons.proposed.used},
           {"watches and waits in spaces", commons.watches.used},

@@ -5,6 +5,8 @@
 // the Fleet and after who holds one of its backends; what is under way then is not answered.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -13,10 +15,21 @@
 #include "base/accounts.h"
 #include "coord/space/types.h"
 #include "coord/spaces.h"
+#include "env/executor.h"
+
+namespace quorate::edge {
+class Home;
+class Shortcuts;
+}  // namespace quorate::edge
 
 namespace quorate::fleet {
 
 class Fleet;
+
+struct LendingCounts {
+  std::vector<std::size_t> on_reactors;  // now
+  std::uint64_t loans = 0;               // since the start
+};
 
 class Backends final : public coord::Spaces {
  public:
@@ -24,13 +37,26 @@ class Backends final : public coord::Spaces {
   ~Backends() override;
 
   void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) override;
-  std::shared_ptr<coord::Backend> Find(GroupId group) override;
+  std::shared_ptr<coord::Backend> Find(GroupId group) override;  // whose calls keep the space at home
+  // For who asks through an edge::EdgeBackend, and so lets the space be lent; on a node without reactors, in place.
+  struct Way {
+    std::shared_ptr<coord::Backend> backend;  // the others are there while it is held
+    edge::Shortcuts& shortcuts;
+    edge::Home* home;  // null: there are no reactors
+  };
+  Way Reach(GroupId group);  // REQUIRES another than group 1
+
+  // In the place of the former ones, from which all is recalled. REQUIRES FleetOptions::has_reactors, or none.
+  void LendTo(std::vector<env::Executor*> reactors);
+  LendingCounts lending() const;
+
   // The node whose copy a backend that is held asks now; 0: none.
   ReplicaId ServedBy(GroupId group) const;
   // The URLs at which a node leads to a space, for its member list. Without, that names none.
   using Addresses = std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)>;
   void NameAddressesBy(Addresses addresses);
-  // `changed` is called when a backend's cluster() or its node may have, before the answers that would show it.
+  // `changed` is called when a backend's cluster() or its node may have, before the answers that would show it; not
+  // while the space is lent.
   void OnViews(std::function<void(GroupId)> changed);
   Accounts accounts() const;  // all are 0 when nobody asks or watches
 

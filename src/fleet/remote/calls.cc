@@ -23,7 +23,7 @@ std::uint64_t Calls::Add(Call call) {
   if (open.only && !commons_.site.Hears(open.only)) refused = SnapshotBrokeOff();
   if (route_.deleted()) refused = coord::errors::SpaceDeleted();
   if (!refused.ok()) {
-    commons_.Post([told = std::move(open.told), refused] {
+    courier_.Post([told = std::move(open.told), refused] {
       Wire nothing;
       told(refused, nothing, {});
     });

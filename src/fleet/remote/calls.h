@@ -1,6 +1,6 @@
 // Calls: what a space's backend has passed on to a desk, or will when it has a route, until the answer comes.
 //
-// Owned by SpaceBackend. Thread rule: the home thread; nobody is told from inside Add.
+// Owned by SpaceBackend. Thread rule: the space's strand; nobody is told from inside Add.
 // Invariant: what has an effect is sent again only after "not here". When its node is lost it may have happened; when
 // it never had a route it certainly has not.
 #pragma once
@@ -27,8 +27,8 @@ class Calls {
     ReplicaId only = {};  // whatever the route is
   };
 
-  Calls(Commons& commons, Route& route, Share& asked, Share& watches)
-      : commons_(commons), route_(route), asked_(asked), watches_(watches) {}
+  Calls(Courier& courier, Route& route, Share& asked, Share& watches)
+      : courier_(courier), route_(route), asked_(asked), watches_(watches) {}
 
   std::uint64_t Add(Call call);
   // Tells `why`, and returns the node that has the call, if one does.
@@ -54,7 +54,8 @@ class Calls {
   ReplicaId Finish(std::uint64_t id, const Status& status, Wire& in);
   std::vector<std::uint64_t> Select(const std::function<bool(Open&)>& which);
 
-  Commons& commons_;
+  Courier& courier_;
+  Commons& commons_ = courier_.commons();
   Route& route_;
   Share& asked_;
   Share& watches_;

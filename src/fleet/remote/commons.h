@@ -1,8 +1,9 @@
 // Commons: what the backends and desks of all spaces have of their node, and the bounds that they share (share.h).
 //
-// Owned by Backends. Thread rule: the home thread.
+// Owned by Backends. Thread rule: the home thread; pools and ids are for all.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -34,25 +35,10 @@ struct Commons {
   std::list<std::shared_ptr<Desk*>> hungry = {};
   bool feeds = false;
 
-  std::uint64_t last_id = 0;
+  std::atomic<std::uint64_t> last_id = 0;
   std::function<void(GroupId)> on_view = nullptr;
   Backends::Addresses addresses = nullptr;
   std::shared_ptr<const bool> alive = std::make_shared<const bool>(true);
-
-  void Post(std::function<void()> task) const {
-    site.node.executor.Post([task = std::move(task), still = std::weak_ptr(alive)] {
-      if (!still.expired()) task();
-    });
-  }
-  // This node's own desk hears it at once, so that nothing overtakes it; what that says comes in a later turn.
-  void ToDesk(ReplicaId node, GroupId group, std::string message) {
-    if (node != site.self) return lanes.Send(node, group, std::move(message));
-    receiver.OnMessage(node, group, Bytes(std::move(message)));
-  }
-  void FromDesk(ReplicaId node, GroupId group, std::string message) {
-    if (node != site.self) return lanes.Send(node, group, std::move(message));
-    Post([this, group, bytes = Bytes(std::move(message))] { receiver.OnMessage(site.self, group, bytes); });
-  }
 };
 
 }  // namespace quorate::fleet::remote

@@ -24,7 +24,7 @@ Status SnapshotBrokeOff() {
 
 void Desk::Call::Tell(std::string message) const {
   Desk* const at = *desk;
-  if (at != nullptr && at->LinkOf(node) == link) at->commons_.FromDesk(node, at->group_, std::move(message));
+  if (at != nullptr && at->courier_.LinkOf(node) == link) at->courier_.FromDesk(node, std::move(message));
 }
 
 void Desk::Call::Answer(const Status& status, const std::string& body) const {
@@ -35,16 +35,11 @@ void Desk::Call::Answer(const Result<coord::Answer>& read) const {
   read.ok() ? Answer(Status(), Encode(kFits, *read)) : Answer(read.status());
 }
 
-LinkId Desk::LinkOf(ReplicaId node) const {
-  const Router::Peer* peer = commons_.site.router.Find(node);
-  return peer == nullptr ? LinkId() : peer->link;
-}
-
 // ---- guests
 
 void Desk::OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in) {
   if (say >= Say::kPropose) {
-    Call call{self_, node, LinkOf(node), id};
+    Call call{self_, node, courier_.LinkOf(node), id};
     std::uint64_t left_ns = 0;
     if (in.Get(&call.seen, &left_ns, &call.context)) {
       call.context.deadline_ns = commons_.site.now_ns() + std::min(left_ns, kLongestCallNs);
@@ -54,8 +49,8 @@ void Desk::OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in) {
     return;
   }
   if (say == Say::kEnter) {
-    if (!serves()) return commons_.FromDesk(node, group_, Encode(Say::kNotHere, kNoId));
-    guests_.try_emplace(node, commons_, *copy_, node);
+    if (!serves()) return courier_.FromDesk(node, Encode(Say::kNotHere, kNoId));
+    guests_.try_emplace(node, courier_, *copy_, node);
     return Show(view());
   }
   if (say == Say::kDrop) downloads_.erase({node, id});
@@ -82,7 +77,7 @@ void Desk::Mark() {
 
 void Desk::Dismiss() {
   Mark();
-  for (const auto& [node, guest] : guests_) commons_.FromDesk(node, group_, Encode(Say::kNotHere, kNoId));
+  for (const auto& [node, guest] : guests_) courier_.FromDesk(node, Encode(Say::kNotHere, kNoId));
   guests_.clear();
   for (const Proposal& proposal : std::exchange(waiting_, {})) proposal.call.NotHere();
 }
@@ -107,7 +102,7 @@ coord::ClusterView Desk::view() const {
 void Desk::Show(const coord::ClusterView& now) {
   shown_ = now;
   for (const auto& [node, guest] : guests_) {
-    if (node != commons_.site.self) commons_.FromDesk(node, group_, Encode(Say::kView, kNoId, now));
+    if (node != commons_.site.self) courier_.FromDesk(node, Encode(Say::kView, kNoId, now));
   }
 }
 
@@ -125,6 +120,7 @@ void Desk::Tick() {
     if (late) proposal.call.Answer(coord::errors::TooManyRequests());
     return late;
   });
+  if (hungry_ && !courier_.strand().lent()) FeedSoon();  // spaces that are lent do not say when they have made room
   if (!HasOthers()) return;
   OnDrained();  // a busy lane may have room without ever being empty
   const coord::ClusterView now = view();
@@ -146,7 +142,7 @@ std::size_t Desk::held() const {
 void Desk::OnCall(const Call& call, Say say, Wire& in) {
   if (say == Say::kPiece) return NextPiece(call, in);
   if (!serves() || !guests_.contains(call.node)) return call.NotHere();
-  if (!commons_.lanes.HasRoom(call.node, group_)) return call.Answer(coord::errors::TooManyRequests());
+  if (!courier_.HasRoom(call.node)) return call.Answer(coord::errors::TooManyRequests());
   const auto answer = [call](const Status& status) { call.Answer(status); };
   switch (say) {
     case Say::kPropose:
@@ -205,8 +201,8 @@ void Desk::Read(const Call& call, Wire& in) {
 }
 
 void Desk::ReadNow(const Call& call, coord::Query query) {
-  const coord::Space* row = commons_.site.table().Find(group_);
-  const std::int64_t quota_bytes = row == nullptr ? 0 : row->quota_bytes;
+  const std::int64_t quota_bytes = copy_->quota_bytes();
+  copy_->NoteRead();
   backend().Read(call.context, std::move(query), [call, quota_bytes](Result<coord::Answer> read) {
     if (auto* status = read.ok() ? std::get_if<coord::StatusInfo>(&read->body) : nullptr) {
       status->quota_bytes = quota_bytes;
@@ -219,7 +215,7 @@ void Desk::ReadNow(const Call& call, coord::Query query) {
 void Desk::Await(const Call& call, coord::AwaitTicket query) {
   if (!guests_.at(call.node).Expect(call.id, query.ticket)) return;
   CatchUp(call, false, [this, call, query = std::move(query)](const Status& passed) {
-    if (*call.desk == nullptr || LinkOf(call.node) != call.link || !guests_.contains(call.node)) return;
+    if (*call.desk == nullptr || courier_.LinkOf(call.node) != call.link || !guests_.contains(call.node)) return;
     if (!passed.ok()) return call.NotHere();
     guests_.at(call.node).Await(call.id, call.context, query, [call](const auto& news) { call.Answer(news); });
   });
@@ -281,7 +277,12 @@ bool Desk::ProposeNext() {
 }
 
 void Desk::Hunger() {
-  if (!waiting_.empty() && !std::exchange(hungry_, true)) commons_.hungry.push_back(self_);
+  if (waiting_.empty() || std::exchange(hungry_, true)) return;
+  if (!courier_.strand().lent()) return commons_.hungry.push_back(self_);
+  courier_.strand().GoHome([self = self_] {
+    (*self)->commons_.hungry.push_back(self);
+    (*self)->FeedSoon();
+  });
 }
 
 // One proposal each, round and round, until nobody has room.
@@ -304,8 +305,14 @@ bool Desk::TakeTurn(std::uint64_t bytes) {
 
 void Desk::EndTurn(std::uint64_t bytes) {
   proposed_.Give(bytes);
+  if (!courier_.strand().lent()) FeedSoon();
+}
+
+void Desk::FeedSoon() {
   if (commons_.hungry.empty() || std::exchange(commons_.feeds, true)) return;
-  commons_.Post([&commons = commons_] { Feed(commons); });
+  commons_.site.node.executor.Post([&commons = commons_, alive = std::weak_ptr(commons_.alive)] {
+    if (!alive.expired()) Feed(commons);
+  });
 }
 
 }  // namespace quorate::fleet::remote

@@ -1,6 +1,6 @@
 // Desk: where one space's copy on this node answers what is passed on to it (wire.h), by other nodes and by this one.
 //
-// Owned by SpaceBackend. Thread rule: the home thread.
+// Owned by SpaceBackend. Thread rule: the space's strand.
 // Invariants:
 //  1. A call is answered once, and only over the link that it came by. "Not here" means that it had no effect.
 //  2. Nothing is read from a state older than what its asker has seen.
@@ -21,7 +21,7 @@ namespace quorate::fleet::remote {
 
 class Desk {
  public:
-  Desk(Commons& commons, GroupId group) : commons_(commons), group_(group), copy_(commons.copies.Find(group)) {}
+  explicit Desk(Courier& courier) : courier_(courier), copy_(commons_.copies.Find(courier.group())) {}
   ~Desk() { *self_ = nullptr; }
 
   void OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in);
@@ -36,6 +36,7 @@ class Desk {
   bool serves() const { return copy_ != nullptr && copy_->serves(); }
   coord::ClusterView view() const;  // of a copy that has ended, its last
   bool idle() const;
+  bool hungry() const { return hungry_; }  // proposals wait for room, which is handed out at home
   std::size_t held() const;
 
   // For who proposes to the copy without a message. False: it has to wait, here.
@@ -69,6 +70,7 @@ class Desk {
   void Propose(const Call& call, Wire& in);
   bool ProposeNext();
   void Hunger();
+  void FeedSoon();
   static void Feed(Commons& commons);
   void Read(const Call& call, Wire& in);
   void ReadNow(const Call& call, coord::Query query);
@@ -77,7 +79,6 @@ class Desk {
   void Show(const coord::ClusterView& now);
   void Dismiss();
   bool HasOthers() const { return guests_.size() > guests_.count(commons_.site.self); }
-  LinkId LinkOf(ReplicaId node) const;
   coord::Backend& backend() const { return copy_->host().backend(); }
 
   struct Download {
@@ -85,8 +86,8 @@ class Desk {
     std::optional<Call> reading;
   };
 
-  Commons& commons_;
-  const GroupId group_;
+  Courier& courier_;
+  Commons& commons_ = courier_.commons();
   Copy* copy_;
   coord::ClusterView shown_;
   Share proposed_{commons_.proposed};

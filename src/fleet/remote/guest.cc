@@ -55,9 +55,7 @@ void Guest::Feed::OnCompacted(std::int64_t id, Revision compact_revision) {
 
 bool Guest::Feed::CanTake() const {
   if (under_way >= kWatchWindowBytes) return false;
-  const Lanes& lanes = guest.commons_.lanes;
-  const GroupId group = guest.copy_.spec().group;
-  if (lanes.Waiting(guest.node_, group) < Lanes::kWindowBytes && lanes.HasRoom(guest.node_, group)) return true;
+  if (!guest.courier_.IsCrowded(guest.node_)) return true;
   guest.lane_was_full_ = true;
   return false;
 }
@@ -100,7 +98,7 @@ void Guest::Await(std::uint64_t id, const coord::RequestContext& context, coord:
                   std::function<void(Result<coord::Answer>)> done) {
   const auto wait = waits_.find(id);
   if (wait == waits_.end() || wait->second.listener != 0) return;
-  query.listener = wait->second.listener = ++commons_.last_id;
+  query.listener = wait->second.listener = ++courier_.commons().last_id;
   copy_.host().backend().Read(
       context, std::move(query),
       [this, id, done = std::move(done), alive = std::weak_ptr(alive_)](Result<coord::Answer> news) {

@@ -1,6 +1,6 @@
 // Guest: what a copy holds for one node that passes its clients on to it: their watches and their waits for tickets.
 //
-// Owned by Desk, and gone before the copy. Thread rule: the home thread.
+// Owned by Desk, and gone before the copy. Thread rule: the space's strand.
 // Invariant: nothing is taken from the hub for a watch that has kWatchWindowBytes under way, nor for any while the lane
 // is full. Those keep their position there.
 #pragma once
@@ -11,7 +11,7 @@
 #include <optional>
 #include <vector>
 
-#include "fleet/remote/commons.h"
+#include "fleet/remote/courier.h"
 #include "fleet/remote/wire.h"
 
 namespace quorate::fleet::remote {
@@ -29,7 +29,7 @@ BegunWatch BeginWatch(Copy& copy, const coord::RequestContext& context, coord::W
 
 class Guest {
  public:
-  Guest(Commons& commons, Copy& copy, ReplicaId node) : commons_(commons), copy_(copy), node_(node) {}
+  Guest(Courier& courier, Copy& copy, ReplicaId node) : courier_(courier), copy_(copy), node_(node) {}
   ~Guest();
   Guest(const Guest&) = delete;
   Guest& operator=(const Guest&) = delete;
@@ -59,10 +59,10 @@ class Guest {
     std::uint64_t under_way = 0;
   };
 
-  void Tell(std::string message) { commons_.FromDesk(node_, copy_.spec().group, std::move(message)); }
+  void Tell(std::string message) { courier_.FromDesk(node_, std::move(message)); }
   coord::Machine& machine() const { return copy_.host().machine(); }
 
-  Commons& commons_;
+  Courier& courier_;
   Copy& copy_;
   const ReplicaId node_;
   std::map<std::uint64_t, Feed> feeds_;

@@ -38,7 +38,10 @@ class Lanes final : private ChannelListener {
 
   void Send(ReplicaId node, GroupId lane, std::string message);  // dropped when there is no link
   std::uint64_t Waiting(ReplicaId node, GroupId lane) const;     // bytes
-  bool HasRoom(ReplicaId node, GroupId lane) const;              // by its share of what may wait for all
+  bool IsCrowded(ReplicaId node, GroupId lane) const {
+    return Waiting(node, lane) >= kWindowBytes || !HasRoom(node, lane);
+  }
+  bool HasRoom(ReplicaId node, GroupId lane) const;  // by its share of what may wait for all
 
  private:
   struct Lane {

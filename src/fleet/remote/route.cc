@@ -60,6 +60,7 @@ ReplicaId Route::Best(const coord::Space* row) const {
 
 void Route::Look() {
   if (deleted_) return;
+  if (courier_.strand().lent()) return courier_.strand().GoHome();  // its tick looks there
   const coord::Space* row = commons_.site.table().Find(group_);
   table_knows_ = table_knows_ || row != nullptr;
   if (!table_knows_) AskWhetherDeleted();
@@ -111,6 +112,7 @@ void Route::Shun(ReplicaId node) {
 }
 
 void Route::Tick() {
+  if (courier_.strand().lent()) return;
   if (!node_ && ticks_leaderless_ > 1) view_.leader = {};  // not while it only goes from one copy to the next
   if (++ticks_ % kPatienceTicks == 0 || (!node_ && !entering_)) shunned_.clear();
   if (entering_ && ++ticks_entering_ > kPatienceTicks) Shun(entering_);

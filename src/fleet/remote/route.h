@@ -2,7 +2,7 @@
 // leader's, then any that is wanted, then one that is leaving. A better one is asked to take this node as its guest
 // before the present one is left.
 //
-// Owned by SpaceBackend. Thread rule: the home thread.
+// Owned by SpaceBackend. Thread rule: the space's strand; another copy is looked for at home only.
 // Invariant: seen() covers all that a client here was told by another copy than the present one. So to its clients a
 // node is one member, whose state never goes back.
 #pragma once
@@ -18,17 +18,18 @@ namespace quorate::fleet::remote {
 
 class Route {
  public:
-  Route(Commons& commons, GroupId group, Desk& desk, std::function<void()> changed)
-      : commons_(commons), group_(group), desk_(desk), changed_(std::move(changed)) {}
+  Route(Courier& courier, Desk& desk, std::function<void()> changed)
+      : courier_(courier), desk_(desk), changed_(std::move(changed)) {}
 
   ReplicaId node() const { return node_; }  // 0: there is none now
   Copy* here() const { return node_ == commons_.site.self ? desk_.copy() : nullptr; }
   bool deleted() const { return deleted_; }
+  bool steady() const { return node_ && !entering_ && !asks_table_; }
   LogIndex seen() const;
   Revision seen_revision() const { return seen_revision_; }
   coord::ClusterView view() const;
-  void Send(ReplicaId to, std::string message) const { commons_.ToDesk(to, group_, std::move(message)); }
-  bool HasRoom() const { return commons_.lanes.HasRoom(node_, group_); }
+  void Send(ReplicaId to, std::string message) const { courier_.ToDesk(to, std::move(message)); }
+  bool HasRoom() const { return courier_.HasRoom(node_); }
 
   void Look();
   void OnTableChanged();
@@ -43,8 +44,9 @@ class Route {
   void Take(ReplicaId node);
   void AskWhetherDeleted();
 
-  Commons& commons_;
-  const GroupId group_;
+  Courier& courier_;
+  Commons& commons_ = courier_.commons();
+  const GroupId group_ = courier_.group();
   Desk& desk_;
   const std::function<void()> changed_;
   ReplicaId node_, entering_;

@@ -1,9 +1,11 @@
 // Pool and Share: a bound of the node, and one space's part of it. A space may take more while it has less than is
 // free. So one that floods gets half, two get a third each, and there is always something left for the next.
 //
-// Thread rule: the home thread. A pool outlives its shares.
+// Thread rule: a share is its owner's, a pool any thread's: it may be overdrawn by what each takes at one moment. A
+// pool outlives its shares.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 
 namespace quorate::fleet::remote {
@@ -11,7 +13,7 @@ namespace quorate::fleet::remote {
 struct Pool {
   const std::uint64_t size;
   const std::uint64_t least = 0;  // a space may have so much whatever the others have
-  std::uint64_t used = 0;
+  std::atomic<std::uint64_t> used = 0;
 };
 
 class Share {

@@ -70,7 +70,7 @@ Calls::Call ReadingOf(const coord::RequestContext& context, const coord::Query& 
 void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command command,
                            std::function<void(Result<coord::CommandOutcome>)> done) {
   if (const char* why = WhyNotThroughASpace(command.body)) {
-    return commons_.Post([done = std::move(done), why] { done(Status::FailedPrecondition(why)); });
+    return courier_.Post([done = std::move(done), why] { done(Status::FailedPrecondition(why)); });
   }
   if (Copy* copy = route_.here()) {
     if (const std::uint64_t bytes = WeightOf(command); desk_.TakeTurn(bytes)) {
@@ -141,15 +141,21 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query
   if (IsOneOf<coord::NodeCall>(query)) {
     return done(Status::FailedPrecondition("quorate: this concerns the whole fleet: ask through the space default"));
   }
-  if (IsOneOf<coord::MembersQuery>(query)) return done(coord::Answer{cluster().revision, Members()});
+  if (IsOneOf<coord::MembersQuery>(query)) return TellMembers(std::move(done));
   if (IsOneOf<coord::AwaitTicket>(query)) return Await(context, query, std::move(done));
   if (const auto* stop = std::get_if<coord::StopAwaiting>(&query)) {
     Stop(*stop);
     return done(coord::Answer{cluster().revision, {}});
   }
   coord::Backend* here = IsOneOf<coord::LeaseQuery, coord::StatusQuery>(query) ? nullptr : Readable();
-  if (here != nullptr) return here->Read(context, std::move(query), std::move(done));
+  if (here != nullptr) return ReadHere(*here, context, std::move(query), std::move(done));
   calls_.Add(ReadingOf(context, query, std::move(done)));
+}
+
+void SpaceBackend::ReadHere(coord::Backend& here, const coord::RequestContext& context, coord::Query&& query,
+                            std::function<void(Result<coord::Answer>)>&& done) {
+  desk_.copy()->NoteRead();
+  here.Read(context, std::move(query), std::move(done));
 }
 
 void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
@@ -172,7 +178,7 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
   } else if (const std::uint64_t bytes = edge::Scale(query).Weigh(*here, context); bytes > edge::kSmallAnswerBytes) {
     done(edge::NotSmall<coord::Query>{std::move(query), bytes});
   } else {
-    here->Read(context, std::move(query), std::move(done));
+    ReadHere(*here, context, std::move(query), std::move(done));
   }
 }
 
@@ -212,6 +218,14 @@ std::vector<coord::MemberInfo> SpaceBackend::Members() const {
   return nodes;
 }
 
+void SpaceBackend::TellMembers(std::function<void(Result<coord::Answer>)> done) {
+  strand().ToHome([this, self = self_, done = std::move(done)]() mutable {
+    strand().FromHome([this, self, members = Members(), done = std::move(done)] {
+      done(coord::Answer{cluster().revision, members});
+    });
+  });
+}
+
 void SpaceBackend::ResumeWatches() {
   if (Copy* copy = route_.here()) copy->host().backend().ResumeWatches();
   watches_.Wake();
@@ -228,8 +242,13 @@ Result<std::unique_ptr<coord::SnapshotDownload>> SpaceBackend::OpenSnapshot(coor
 // ---- what happens
 
 std::shared_ptr<coord::Backend> SpaceBackend::Hold() {
-  used_at_ = ticks_;
+  if (strand().IsWithCaller()) used_at_ = ticks_;
   return {self_, this};
+}
+
+edge::Home& SpaceBackend::home() {
+  if (!home_) home_.emplace(*this, strand().executor());
+  return *home_;
 }
 
 void SpaceBackend::OnMessage(ReplicaId node, const Bytes& message) {
@@ -264,8 +283,9 @@ void SpaceBackend::OnRoute() {
   if (route_.deleted()) calls_.OnRoute();
 }
 
-void SpaceBackend::Publish() const {
-  if (commons_.on_view) commons_.on_view(group_);
+void SpaceBackend::Publish() {
+  if (home_) home_->Publish();
+  if (!strand().lent() && commons_.on_view) commons_.on_view(group_);
 }
 
 void SpaceBackend::OnCopyEnds() {

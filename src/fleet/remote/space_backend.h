@@ -1,16 +1,18 @@
 // SpaceBackend: one space as this node's clients see it, wherever its copies are. What is frequent goes straight to a
 // copy that is here and up to date; all else goes as a message to a desk, this node's own included.
 //
-// Owned by Backends, which tells it what happens. Thread rule: the home thread. The route never changes from inside a
-// call of coord::Backend.
+// Owned by Backends, which tells it what happens. Thread rule: the space's strand. The route never changes from inside
+// a call of coord::Backend.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 
+#include "edge/home.h"
 #include "edge/shortcuts.h"
 #include "fleet/remote/watches.h"
 
@@ -46,7 +48,12 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
   void ProposeIfSmall(coord::RequestContext context, coord::Command command,
                       std::function<void(ProposedOrNot)> done) override;
 
+  // ---- at home, wherever it is
   std::shared_ptr<coord::Backend> Hold();
+  edge::Strand& strand() const { return courier_.strand(); }
+  Courier& courier() { return courier_; }
+  edge::Home& home();  // it has one when it is lent
+
   void OnMessage(ReplicaId node, const Bytes& message);
   void OnSilent(ReplicaId node);
   void OnApplied();
@@ -58,25 +65,30 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
 
  private:
   coord::Backend* Readable() const;  // the copy here, unless it is behind
+  void ReadHere(coord::Backend& here, const coord::RequestContext& context, coord::Query&& query,
+                std::function<void(Result<coord::Answer>)>&& done);
   void Ask(Say say, const coord::RequestContext& context, std::string body, Done done);
   void Await(const coord::RequestContext& context, const coord::Query& query,
              std::function<void(Result<coord::Answer>)> done);
   void Stop(const coord::StopAwaiting& stop);
   std::vector<coord::MemberInfo> Members() const;
+  void TellMembers(std::function<void(Result<coord::Answer>)> done);
   void SeeFormerCopy();
   void OnRoute();
-  void Publish() const;
+  void Publish();
   void Mark();
 
   Commons& commons_;
   const GroupId group_;
   Share asked_{commons_.asked};
   Share watching_{commons_.watches};
-  Desk desk_{commons_, group_};
-  Route route_{commons_, group_, desk_, [this] { OnRoute(); }};
-  Calls calls_{commons_, route_, asked_, watching_};
+  Courier courier_{commons_, group_, std::bind_front(&SpaceBackend::OnMessage, this)};
+  Desk desk_{courier_};
+  Route route_{courier_, desk_, [this] { OnRoute(); }};
+  Calls calls_{courier_, route_, asked_, watching_};
   Watches watches_{commons_, route_, calls_, watching_};
   std::map<std::pair<coord::TicketId, std::uint64_t>, std::uint64_t> waits_;  // their calls, by ticket and listener
+  std::optional<edge::Home> home_;
   Revision marked_ = 0, marked_compaction_ = 0;
   std::uint64_t ticks_ = 0, used_at_ = 0;
   const std::shared_ptr<SpaceBackend*> self_ = std::make_shared<SpaceBackend*>(this);  // held by all who use it

@@ -1,7 +1,7 @@
 // Watches: those of this node's clients in one space. Each knows the revision that it needs next, and begins anew there
 // at whichever copy the route leads to.
 //
-// Owned by SpaceBackend. Thread rule: the home thread. Invariants, besides those of coord/watch.h:
+// Owned by SpaceBackend. Thread rule: the space's strand. Invariants, besides those of coord/watch.h:
 //  1. Each beginning at another node has a new id; what comes under a former one is dropped.
 //  2. Nothing is kept for a sink that cannot take: its watch rests, with its position, until it can.
 //  3. A watch without events moves on too (Mark), or it would find its position compacted at the next copy.

@@ -34,6 +34,14 @@ bool HasTransactions(host::GroupHost& host) {
 
 }  // namespace
 
+bool NeedsResolver(host::GroupHost& host, const env::Clock& clock) {
+  const Participant& participant = host.machine().participant();
+  const std::uint64_t oldest_ms = participant.outcomes().oldest_ms();
+  const std::uint64_t now_ms = static_cast<std::uint64_t>(clock.WallNs()) / kMs;
+  return !participant.intents().all().empty() ||
+         (oldest_ms != 0 && host.backend().Leads() && oldest_ms + txn::kOutcomeKeptMs + kForgetEveryMs < now_ms);
+}
+
 Resolver::Resolver(Desk& desk, Outbox& outbox, Copies& copies) : desk_(desk), outbox_(outbox), copies_(copies) {
   copies_.Observe(this);
   for (const auto& [group, copy] : copies_.all()) Watch(group, copy->host());
@@ -46,7 +54,7 @@ void Resolver::Watch(GroupId group, host::GroupHost& host) {
 host::GroupHost* Resolver::HostOf(GroupId group) const {
   if (group == coord::kFleetGroup) return &desk_.site.first_group;
   const Copy* copy = copies_.Find(group);
-  return copy == nullptr ? nullptr : &copy->host();
+  return copy == nullptr || copy->strand().lent() ? nullptr : &copy->host();
 }
 
 void Resolver::Tick() {

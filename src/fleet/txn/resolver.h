@@ -13,6 +13,9 @@
 
 namespace quorate::fleet::across {
 
+// Whether there is something for it to do in that space, now or soon. It does nothing in one that is lent.
+bool NeedsResolver(host::GroupHost& host, const env::Clock& clock);
+
 class Resolver final : private CopiesObserver {
  public:
   static constexpr std::uint64_t kTickNs = 250 * kMs;

@@ -127,7 +127,7 @@ void Serving::OpenFronts() {
   entrances_ = spaces::Entrances::Make(
       {config_, member_->spaces.fleet(), member_->spaces.backends(), reactor_, *etcd_, client_tls_});
   doors_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
-                 entrances_->lobby(), nullptr);
+                 entrances_->lobby(), nullptr, 0);
   const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
   reactors_.emplace(*metered_, executor_, has_port ? etcd_.get() : nullptr);
   member_->host.backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
@@ -145,6 +145,7 @@ void Serving::OpenFronts() {
   probes_.emplace(*frontend_);
   fronts_.probes.Become(nullptr, *probes_, count);
   reactors_->Start(edges_, fronts_.etcd, entrances_->lobby(), frontend_options);
+  member_->spaces.backends().LendTo(reactors_->OfEdges());
   etcd_->Accept();
 }
 

@@ -16,7 +16,7 @@ frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, edge::Sho
 
 }  // namespace
 
-Edge::Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, spaces::Lobby& lobby,
+Edge::Edge(std::size_t number, edge::Home& home, net::Listener& port, net::HttpService& at_home, spaces::Lobby& lobby,
            const frontend::etcd::Options& options)
     : at_home_(at_home),
       // The frontend outlives the listener, and cancels its own watches when it ends.
@@ -24,10 +24,10 @@ Edge::Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, spa
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
                 [this](bool held) { reactor_.HoldReading(held); }}),
       frontend_(backend_, executor_, random_, WithShortcuts(options, backend_)),
-      doors_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, lobby, &backend_.crossing()),
+      doors_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, lobby, &backend_.crossing(),
+             number),
       listener_(reactor_, port.limits(), &doors_, this) {
   port.ShareWith(listener_);
-  lobby.OpenToEdges();
 }
 
 std::thread::native_handle_type Edge::Start(const std::string& name) {

@@ -1,5 +1,6 @@
 // Edge: a thread that serves some of the client port's connections: sockets, TLS, HTTP, gRPC and a frontend of its own,
 // over an edge::EdgeBackend. What plain HTTP asks about the member (/health, /metrics, /version) home answers.
+// Busy spaces are lent to it (fleet/remote/lender.h).
 //
 // Made by Reactors. Thread rule: its methods are called on home's thread, which touches nothing else of it between
 // Start and Stop.
@@ -22,13 +23,14 @@ namespace quorate::server {
 
 class Edge final : private net::HttpService {
  public:
-  // `port` accepts for it, and `at_home` is what that answers with.
-  Edge(edge::Home& home, net::Listener& port, net::HttpService& at_home, spaces::Lobby& lobby,
+  // `port` accepts for it, and `at_home` is what that answers with. `number` is 1 for the first that is made for it.
+  Edge(std::size_t number, edge::Home& home, net::Listener& port, net::HttpService& at_home, spaces::Lobby& lobby,
        const frontend::etcd::Options& options);
 
   std::thread::native_handle_type Start(const std::string& name);
   // What home has answered goes to the sockets, the connections are closed, the thread ends. Waits for that.
   void Stop();
+  env::Executor& executor() { return executor_; }
   bool LagsWithEvents() { return backend_.LagsWithEvents(); }
   // `done` is called on home's thread.
   void Count(std::function<void(const net::ServerMetrics&)> done);

@@ -43,11 +43,18 @@ void Reactors::AddThread(std::string name, pthread_t thread) {
 void Reactors::Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby& lobby,
                      const frontend::etcd::Options& options) {
   if (port_ == nullptr) return;
-  while (edges_.size() < edges) edges_.push_back(std::make_unique<Edge>(home_, *port_, at_home, lobby, options));
+  while (edges_.size() < edges)
+    edges_.push_back(std::make_unique<Edge>(edges_.size() + 1, home_, *port_, at_home, lobby, options));
   for (const auto& edge : edges_) {
     const std::string name = std::string("edge-").append(std::to_string(threads_.size()));
     AddThread(name, edge->Start(name));
   }
+}
+
+std::vector<env::Executor*> Reactors::OfEdges() const {
+  std::vector<env::Executor*> executors(edges_.size());
+  std::ranges::transform(edges_, executors.begin(), [](const auto& edge) { return &edge->executor(); });
+  return executors;
 }
 
 void Reactors::Stop() {

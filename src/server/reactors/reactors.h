@@ -40,7 +40,8 @@ class Reactors {
   // Before the port accepts. `at_home` is what it answers with.
   void Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby& lobby,
              const frontend::etcd::Options& options);
-  void Stop();  // while the group is there
+  std::vector<env::Executor*> OfEdges() const;
+  void Stop();  // while the group is there, and no space is lent
   // The group may have changed (edge/home.h).
   void Publish() {
     if (!edges_.empty()) home_.Publish();

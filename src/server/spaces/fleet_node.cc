@@ -17,6 +17,7 @@ fleet::FleetOptions FleetOptionsOf(FleetNode* node, const FleetNode::Parts& part
   options.machine.answer_bytes_max = parts.first_group.machine().answer_bytes_max();
   options.cache_bytes = parts.config.memory_bytes / kSpacesCacheShare;
   options.backlog_bytes = parts.config.memory_bytes / kSpacesBacklogShare;
+  options.has_reactors = parts.has_reactors;
   options.open_etcd_file = std::move(open_etcd_file);
   options.keep_last = [node](fleet::Copy& copy, fleet::Done done) { node->backups().KeepLast(copy, std::move(done)); };
   return options;

@@ -21,6 +21,7 @@ class FleetNode {
     store::Store& store;
     env::Random& random;
     host::GroupHost& first_group;
+    bool has_reactors = false;
   };
   // `like`: what group 1 was started with.
   FleetNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file);

@@ -69,6 +69,14 @@ std::vector<SeededBug> FleetBugs() {
        "a read is answered by a copy that has not passed its barrier",
        "Raft thesis 6.4",
        {"linearizability", "revision"}},
+      {"strand_home_overtakes_what_was_sent",
+       "what home gives a space that is back overtakes what it had sent after it",
+       "edge/strand.h, invariant 1",
+       {"invariant", "watch"}},
+      {"strand_leaves_its_timers",
+       "a space's timers do not go with it to another reactor",
+       "edge/strand.h",
+       {"liveness", "sleep"}},
   };
 }
 

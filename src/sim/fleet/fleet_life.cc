@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "edge/edge_backend.h"
 #include "replica/snapshot_directory.h"
 #include "sim/fleet/space_monitors.h"
 #include "sim/observed_machine.h"
@@ -15,6 +16,9 @@ FleetLife::FleetLife(const Parts& parts, const host::HostOptions& like, const St
       store_(parts.storages, parts.node.executor, std::move(hooks)),
       fleet_(Options(like, storage), parts.node, store_, parts.random, parts.first_group) {
   fleet_.copies().Observe(this);
+  std::vector<env::Executor*> reactors(parts.reactors);
+  for (env::Executor*& reactor : reactors) reactor = &reactors_.emplace_back(parts.node.executor, parts.random.Next());
+  backends_.LendTo(std::move(reactors));
 }
 
 fleet::FleetOptions FleetLife::Options(const host::HostOptions& like, const StorageOptions& storage) {
@@ -25,6 +29,8 @@ fleet::FleetOptions FleetLife::Options(const host::HostOptions& like, const Stor
   options.machine.buffer.batch_records = storage.machine.buffer.batch_records;
   options.backlog_bytes = kBatchesOfBacklog * storage.machine.buffer.batch_bytes;
   options.cache_bytes = storage.machine.memory_bytes;
+  options.has_reactors = parts_.reactors != 0;
+  options.lending = {.node_load = 0, .space_load = 4, .share_percent = 100, .rest_ticks = 1};  // clients are few here
   options.observe = [this](const fleet::CopySpec& spec, coord::Machine& machine) {
     Monitor& monitor = parts_.monitor.spaces().Of(spec.group);
     const store::MemoryStorage& rows = parts_.storages[spec.group];
@@ -58,20 +64,26 @@ void FleetLife::OnCopyBegun(fleet::Copy& copy) {
 }
 
 coord::Backend& FleetLife::backend(GroupId space) {
-  std::shared_ptr<coord::Backend>& backend = asked_[space];
-  if (backend == nullptr) backend = backends_.Find(space);
-  return *backend;
+  Asked& asked = asked_[space];
+  if (asked.space == nullptr) {
+    const fleet::Backends::Way way = backends_.Reach(space);
+    asked.space = way.backend;
+    if (way.home != nullptr)
+      asked.across = std::make_unique<edge::EdgeBackend>(*way.home, way.shortcuts, parts_.node.executor, nullptr);
+  }
+  return asked.across != nullptr ? *asked.across : *asked.space;
 }
 
 bool FleetLife::installing() {
   if (parts_.node.log.groups().size() > fleet_.copies().all().size()) return true;  // one that ends may be
-  return std::ranges::any_of(fleet_.copies().all(),
-                             [](const auto& one) { return one.second->host().group().status().installing; });
+  return std::ranges::any_of(fleet_.copies().all(), [](const auto& one) {
+    return one.second->HostOfAHaltedNode().group().status().installing;
+  });
 }
 
 void FleetLife::CheckInvariants() {
   for (const auto& [group, copy] : fleet_.copies().all()) {
-    const replica::Group& replica = copy->host().group();
+    const replica::Group& replica = copy->HostOfAHaltedNode().group();
     if (replica.status().asleep) continue;
     replica.core().CheckInvariants();
     if (replica.messages_dropped() == 0) continue;

@@ -3,9 +3,14 @@
 // Owned by Member. Thread rule: one thread.
 #pragma once
 
+#include <list>
+#include <map>
+#include <memory>
+
 #include "fleet/fleet.h"
 #include "fleet/remote/backends.h"
 #include "fleet/txn/transactions.h"
+#include "sim/fleet/lagging_reactor.h"
 #include "sim/member.h"
 #include "store/engine_memory/memory_store.h"
 
@@ -20,10 +25,12 @@ class FleetLife final : private fleet::CopiesObserver {
     env::Random& random;
     Monitor& monitor;
     const Scheduler& scheduler;
+    std::uint64_t reactors = 0;
   };
   // `like`: what group 1 was started with.
   FleetLife(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
             store::MemoryEngineHooks hooks);
+  ~FleetLife() override { backends_.LendTo({}); }
 
   // `whole`: nothing on the member's disks was damaged.
   Status Open(bool whole);
@@ -40,11 +47,16 @@ class FleetLife final : private fleet::CopiesObserver {
   void CheckNothingReleasedTooEarly(const fleet::Copy& copy) const;
 
   const Parts parts_;
+  std::list<LaggingReactor> reactors_;
   store::MemoryStore store_;
   fleet::Fleet fleet_;
   fleet::Backends backends_{fleet_};
   fleet::Transactions transactions_{fleet_, backends_};
-  std::map<GroupId, std::shared_ptr<coord::Backend>> asked_;
+  struct Asked {
+    std::shared_ptr<coord::Backend> space;
+    std::unique_ptr<coord::Backend> across;  // null: it is asked in place
+  };
+  std::map<GroupId, Asked> asked_;
   bool open_ = false;
 };
 

@@ -25,7 +25,7 @@ std::vector<fleet::Copy*> CopiesOf(GroupId group, const Cluster& cluster) {
 std::ptrdiff_t LedAmongThree(Member* member) {
   if (!member->running()) return 0;
   return std::ranges::count_if(member->spaces().fleet().copies().all(), [](const auto& one) {
-    return one.second->leads() && one.second->host().group().membership().voters.size() >= 3;
+    return one.second->leads() && one.second->HostOfAHaltedNode().group().membership().voters.size() >= 3;
   });
 }
 
@@ -93,8 +93,8 @@ std::string Tenants::Unplaced(const Watched& space) const {
 std::string Tenants::Restless(const Watched& space) const {
   if (!space.monitor->model().leases().empty()) return "a lease does not end";
   for (const fleet::Copy* copy : CopiesOf(space.row.group, cluster_)) {
-    if (copy->host().machine().applied().value < space.monitor->entries()) return "a copy stays behind";
-    if (!copy->host().group().status().asleep) return "a copy does not sleep";
+    if (copy->HostOfAHaltedNode().machine().applied().value < space.monitor->entries()) return "a copy stays behind";
+    if (!copy->HostOfAHaltedNode().group().status().asleep) return "a copy does not sleep";
   }
   return Unplaced(space);
 }
@@ -193,7 +193,7 @@ void Tenants::Judge() {
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
     for (const fleet::Copy* copy : CopiesOf(group, cluster_)) {
-      monitor.Report(CheckDurability(history, copy->spec().self, copy->host().machine()));
+      monitor.Report(CheckDurability(history, copy->spec().self, copy->HostOfAHaltedNode().machine()));
     }
   }
   if (tenants_.empty()) cluster_.monitor().Report("effort", "no space was made");
@@ -205,14 +205,15 @@ std::string Tenants::DescribeCopies(const Watched& space) const {
       << " voters" << CopyNames(space.row.voters) << " wanted" << CopyNames(space.row.wanted) << " leaving"
       << CopyNames(space.row.leaving);
   for (const fleet::Copy* copy : CopiesOf(space.row.group, cluster_)) {
-    const replica::GroupStatus status = copy->host().group().status();
-    const consensus::Membership& members = copy->host().group().membership();
+    const replica::GroupStatus status = copy->HostOfAHaltedNode().group().status();
+    const consensus::Membership& members = copy->HostOfAHaltedNode().group().membership();
     out << "\n    copy" << CopyNames({copy->spec().self}) << " role " << static_cast<int>(status.leadership.role)
         << " term " << status.leadership.ballot.number << " leader"
         << CopyNames({status.leadership.leader.value_or(ReplicaId())}) << " applied " << status.applied.value
-        << " charter " << copy->host().machine().spaces().charter().generation << (status.asleep ? " asleep" : "")
-        << (status.installing ? " installing" : "") << "; voters" << CopyNames(members.voters) << " outgoing"
-        << CopyNames(members.outgoing) << " learners" << CopyNames(members.learners);
+        << " charter " << copy->HostOfAHaltedNode().machine().spaces().charter().generation
+        << (status.asleep ? " asleep" : "") << (status.installing ? " installing" : "") << "; voters"
+        << CopyNames(members.voters) << " outgoing" << CopyNames(members.outgoing) << " learners"
+        << CopyNames(members.learners);
   }
   return out.str();
 }

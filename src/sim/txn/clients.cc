@@ -171,7 +171,7 @@ class Clients::Running {
   bool KeepsOutcomes() const {
     for (Member* member : Nodes()) {
       for (const auto& [group, copy] : member->spaces().fleet().copies().all()) {
-        if (copy->host().machine().participant().outcomes().oldest_ms() != 0) return true;
+        if (copy->HostOfAHaltedNode().machine().participant().outcomes().oldest_ms() != 0) return true;
       }
     }
     return false;

@@ -15,6 +15,11 @@ Status NotPinned() {
 
 }  // namespace
 
+std::shared_ptr<const void> Pins::KeepAtHome(GroupId group) const {
+  const fleet::Copy* copy = fleet_.copies().Find(group);
+  return copy == nullptr ? nullptr : copy->strand().Keep();
+}
+
 host::GroupHost* Pins::HostOf(GroupId group) const {
   if (group == coord::kFleetGroup) return &fleet_.site().first_group;
   const fleet::Copy* copy = fleet_.copies().Find(group);
@@ -22,7 +27,8 @@ host::GroupHost* Pins::HostOf(GroupId group) const {
 }
 
 void Pins::Pin(const v1::BackupPart& part, fleet::Done done) {
-  auto pin = [this, part, done = std::move(done), alive = std::weak_ptr(alive_)](const Status& passed) {
+  auto pin = [this, part, done = std::move(done), at_home = KeepAtHome(GroupId(part.space_id())),
+              alive = std::weak_ptr(alive_)](const Status& passed) {
     if (alive.expired()) return;
     const Status pinned = passed.ok() ? PinNow(part) : passed;
     if (pinned.ok()) return done({});
@@ -35,6 +41,7 @@ void Pins::Pin(const v1::BackupPart& part, fleet::Done done) {
 
 Status Pins::PinNow(const v1::BackupPart& part) {
   const GroupId group(part.space_id());
+  std::shared_ptr<const void> at_home = KeepAtHome(group);
   host::GroupHost* host = HostOf(group);
   const coord::Space* row = fleet_.site().table().Find(group);
   const bool named = row != nullptr ? row->name == part.name() : group == coord::kFleetGroup;
@@ -47,7 +54,7 @@ Status Pins::PinNow(const v1::BackupPart& part) {
       PartStream::Open(*host, {row != nullptr ? std::optional(*row) : std::nullopt, part.parts_behind()},
                        part.with_log() && row != nullptr ? &fleet_.site().node.log : nullptr);
   if (!stream.ok()) return stream.status();
-  backups_[part.pin()].parts[group] = {*std::move(stream)};
+  backups_[part.pin()].parts[group] = {std::move(at_home), *std::move(stream)};
   Keep(part.pin());
   return Status::Ok();
 }
@@ -64,7 +71,7 @@ void Pins::Read(const v1::ReadPartRequest& request, PartStream::Given done) {
     if (piece.ok() && !piece->last) {
       held.offset += piece->bytes.size();
     } else {  // it must not go while it is calling
-      fleet_.site().node.executor.Post([read = std::shared_ptr(std::move(held.stream))] {});
+      fleet_.site().node.executor.Post([read = std::make_shared<Held>(std::move(held))] {});
       parts.erase(group);
     }
     reader(std::move(piece));

@@ -1,7 +1,7 @@
 // Pins: the states that this node holds for backups under way.
 //
 // Owned by Backups. Thread rule: the home thread. A state is let go when it was read, when its copy ends, or when
-// nothing was heard of its backup for a minute.
+// nothing was heard of its backup for a minute. Until then its copy is not lent.
 #pragma once
 
 #include <cstdint>
@@ -30,6 +30,7 @@ class Pins final : private fleet::CopiesObserver {
 
  private:
   struct Held {
+    std::shared_ptr<const void> at_home;
     std::unique_ptr<PartStream> stream;
     std::uint64_t offset = 0;
     PartStream::Given reader = nullptr;
@@ -40,6 +41,7 @@ class Pins final : private fleet::CopiesObserver {
   };
 
   void OnCopyEnds(fleet::Copy& copy) override;
+  std::shared_ptr<const void> KeepAtHome(GroupId group) const;
   host::GroupHost* HostOf(GroupId group) const;
   Status PinNow(const v1::BackupPart& part);
 

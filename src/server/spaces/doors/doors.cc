@@ -35,11 +35,13 @@ struct PageHandler final : net::HttpHandler {
 
 }  // namespace
 
-Doors::Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::Crossing* crossing)
+Doors::Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::Crossing* crossing,
+             std::size_t reactor)
     : plain_(plain),
       wiring_(std::move(wiring)),
       lobby_(lobby),
-      crossing_(crossing),
+      window_(crossing == nullptr ? nullptr : crossing->window()),
+      reactor_(reactor),
       passwords_(wiring_.executor, wiring_.random, wiring_.options.auth.bcrypt_cost, true),
       gateway_(wiring_.executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); }) {
   if (crossing != nullptr) entries_.emplace(*crossing);
@@ -102,7 +104,7 @@ Result<Room*> Doors::RoomOf(const std::string& name) {
   }
   if (name.empty() || name.size() > kSpaceNameMax) return coord::errors::NoSuchSpace(name);
   if (rooms_.size() >= 2 * coord::kSpacesMax) return coord::errors::TooManyRequests();
-  Room* const room = (rooms_[name] = std::make_unique<Room>(crossing_)).get();
+  Room* const room = (rooms_[name] = std::make_unique<Room>(window_, reactor_)).get();
   auto entered = [this, name](Lobby::Entered lease) { OnEntered(name, std::move(lease)); };
   if (name == coord::kDefaultSpace) {
     entered({nullptr});

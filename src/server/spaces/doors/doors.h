@@ -24,8 +24,10 @@ class Room;
 
 class Doors final : public net::GrpcService, public net::HttpService {
  public:
-  // `plain` is default's frontend, and `wiring` what that was made of. `crossing`: null at home.
-  Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::Crossing* crossing);
+  // `plain` is default's frontend, and `wiring` what that was made of. At home there is no `crossing`, and
+  // `reactor` is 0.
+  Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::Crossing* crossing,
+        std::size_t reactor);
   ~Doors() override;
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
@@ -53,7 +55,8 @@ class Doors final : public net::GrpcService, public net::HttpService {
   frontend::etcd::EtcdFrontend& plain_;
   const frontend::etcd::Wiring wiring_;
   Lobby& lobby_;
-  edge::Crossing* const crossing_;
+  edge::Window* const window_;
+  const std::size_t reactor_;
   std::optional<edge::Trips<std::string, Lobby::Entered>> entries_;
   frontend::etcd::Passwords passwords_;  // whose thread all rooms use
   frontend::etcd::Gateway gateway_;      // of all rooms: its calls come back to Open

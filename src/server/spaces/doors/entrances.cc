@@ -12,10 +12,7 @@ class WiredEntrances final : public Entrances, private fleet::CopiesObserver {
  public:
   explicit WiredEntrances(Parts parts) : parts_(std::move(parts)) {
     parts_.fleet.copies().Observe(this);
-    parts_.backends.OnViews([this](GroupId group) {
-      lobby_.Publish(group);
-      residents_.Review(group);
-    });
+    parts_.backends.OnViews([this](GroupId group) { residents_.Review(group); });
     parts_.backends.NameAddressesBy([this](const coord::Space& space, const coord::MemberInfo& node) {
       return signs_.UrlsOf(space.name, node.id);
     });
@@ -53,10 +50,22 @@ class WiredEntrances final : public Entrances, private fleet::CopiesObserver {
     out.Gauge("quorate_spaces_watches", "Watches and waits for locks of these clients.",
               held.at("watches and waits in spaces"));
     out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Troubles().size());
+    AddLending(&out);
     return out.Take();
   }
 
  private:
+  void AddLending(Exposition* out) const {
+    const fleet::LendingCounts lending = parts_.backends.lending();
+    if (lending.on_reactors.empty()) return;
+    out->Counter("quorate_spaces_loans_total", "Times that a space was lent to a reactor.", lending.loans);
+    out->Head("quorate_spaces_lent", "Busy spaces that run on this reactor, and not on the home thread.", "gauge");
+    for (std::size_t i = 0; i < lending.on_reactors.size(); ++i) {
+      out->Sample("quorate_spaces_lent", "reactor=\"edge-" + std::to_string(i + 1) + "\"",
+                  static_cast<double>(lending.on_reactors[i]));
+    }
+  }
+
   void OnTableChanged() override {
     lobby_.Look();
     ports_.Follow(site_.table());

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "fleet/remote/backends.h"
 #include "fleet/site.h"
 
 namespace quorate::server::spaces {
@@ -16,18 +15,13 @@ void Lobby::Enter(const std::string& name, std::function<void(Entered)> done) {
   backends_.Resolve(name, [this, done = std::move(done)](const Result<GroupId>& group) {
     if (!group.ok()) return done(group.status());
     if (!leases_.contains(*group)) {
-      leases_.emplace(*group, std::make_shared<Lease>(*group, backends_.Find(*group), site_.node.executor));
+      leases_.emplace(*group, std::make_shared<Lease>(*group, backends_.Reach(*group)));
     }
     const std::shared_ptr<Lease> lease = leases_.at(*group);
     lease->entered_ns = site_.now_ns();
     if (backends_.ServedBy(*group)) return done(lease);
-    lease->backend->Admit({}, coord::Right::kNone, [lease, done](const Status&) { done(lease); });
+    backends_.Find(*group)->Admit({}, coord::Right::kNone, [lease, done](const Status&) { done(lease); });
   });
-}
-
-void Lobby::Publish(GroupId group) {
-  if (!has_edges_) return;
-  if (const auto found = leases_.find(group); found != leases_.end()) found->second->home.Publish();
 }
 
 void Lobby::Look() {

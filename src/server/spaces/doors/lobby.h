@@ -1,6 +1,6 @@
 // Lobby: where all doors of a node turn a name into a space, and what they share of it.
 //
-// Owned by Entrances. Thread rule: the home thread; an edge reads a Lease, and lets go of it at home.
+// Owned by Entrances. Thread rule: the home thread; any reads a Lease, whose last holder is this.
 #pragma once
 
 #include <atomic>
@@ -9,11 +9,12 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
-#include "edge/home.h"
+#include "fleet/remote/backends.h"
 
 namespace quorate::fleet {
-class Backends;
 struct Site;
 }  // namespace quorate::fleet
 
@@ -22,12 +23,10 @@ namespace quorate::server::spaces {
 class Lobby {
  public:
   struct Lease {
-    Lease(GroupId id, std::shared_ptr<coord::Backend> found, env::Executor& executor)
-        : group(id), backend(std::move(found)), home(*backend, executor) {}
+    Lease(GroupId id, fleet::Backends::Way found) : group(id), way(std::move(found)) {}
 
     const GroupId group;
-    const std::shared_ptr<coord::Backend> backend;
-    edge::Home home;
+    const fleet::Backends::Way way;
     std::atomic<bool> deleted = false;
     std::uint64_t entered_ns = 0;
   };
@@ -39,8 +38,6 @@ class Lobby {
   // Once a copy has said who leads, or none could be reached in time; often from inside. REQUIRES another name than
   // default.
   void Enter(const std::string& name, std::function<void(Entered)> done);
-  void OpenToEdges() { has_edges_ = true; }  // before anybody enters
-  void Publish(GroupId group);
   void Look();  // at the table, and at who is still needed
   std::size_t size() const { return leases_.size(); }
   const std::vector<std::string>& domains() const { return domains_; }  // --space-domain; any thread
@@ -49,7 +46,6 @@ class Lobby {
   fleet::Site& site_;
   fleet::Backends& backends_;
   const std::vector<std::string> domains_;
-  bool has_edges_ = false;
   std::map<GroupId, std::shared_ptr<Lease>> leases_;
 };
 

@@ -42,8 +42,9 @@ bool Residents::IsHere(GroupId group) const {
 }
 
 Residents::Resident* Residents::Open(GroupId group) {
-  if (fleet_.copies().Find(group) == nullptr) return nullptr;
-  Resident fresh{backends_.Find(group)};
+  const fleet::Copy* copy = fleet_.copies().Find(group);
+  if (copy == nullptr) return nullptr;
+  Resident fresh{copy->strand().Keep(), backends_.Find(group)};
   return IsHere(group) ? &residents_.try_emplace(group, std::move(fresh)).first->second : nullptr;
 }
 

@@ -90,14 +90,14 @@ Room::~Room() {
 
 void Room::Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> lease) {
   lease_ = std::move(lease);
-  coord::Backend* backend = lease_ == nullptr ? &like.backend : lease_->backend.get();
+  coord::Backend* backend = lease_ == nullptr ? &like.backend : lease_->way.backend.get();
   if (lease_ != nullptr) {
     like.options.space = lease_->group;
     like.options.node = &like.backend;
-    like.options.shortcuts = dynamic_cast<edge::Shortcuts*>(backend);
+    like.options.shortcuts = &lease_->way.shortcuts;
   }
-  if (lease_ != nullptr && crossing_ != nullptr) {
-    across_ = std::make_shared<edge::EdgeBackend>(lease_->home, *like.options.shortcuts, like.executor, *crossing_);
+  if (lease_ != nullptr && lease_->way.home != nullptr) {
+    across_ = std::make_shared<edge::EdgeBackend>(*lease_->way.home, lease_->way.shortcuts, like.executor, window_);
     backend = across_.get();
     like.options.shortcuts = across_.get();
   }
@@ -114,8 +114,17 @@ void Room::Clear(const Status& why) {
 
 std::unique_ptr<net::CallHandler> Room::Open(std::string_view path, net::ServerCall& call) {
   age_ = 0;
+  if (across_ != nullptr) DrawToSpace(call);
   auto visit = std::make_unique<Visit>(*this, call);
   return visit->Open(path) ? std::move(visit) : nullptr;
+}
+
+// A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
+void Room::DrawToSpace(net::ServerCall& call) {
+  constexpr std::uint64_t kTellEvery = 16;
+  edge::Home& home = *lease_->way.home;
+  call.Prefer(home.reactor);
+  if (calls_++ % kTellEvery == 0) home.asked_from = reactor_;
 }
 
 void Room::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
@@ -136,10 +145,7 @@ bool Room::Dismantle() {
   frontend_.reset();
   if (across_ == nullptr) return true;
   if (!across_->idle()) return false;
-  // Behind all that is under way for it.
-  crossing_->ToHome([way = crossing_, parts = std::pair(std::move(lease_), std::move(across_))]() mutable {
-    way->ToEdge([way, parts = std::move(parts)]() mutable { way->ToHome([parts = std::move(parts)] {}); });
-  });
+  edge::EdgeBackend::Retire(std::move(across_), std::move(lease_));
   return true;
 }
 

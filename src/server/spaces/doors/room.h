@@ -17,7 +17,8 @@ namespace quorate::server::spaces {
 
 class Room {
  public:
-  explicit Room(edge::Crossing* crossing) : crossing_(crossing) {}  // null at home
+  // Of the reactor; at home null and 0.
+  Room(edge::Window* window, std::size_t reactor) : window_(window), reactor_(reactor) {}
   ~Room();
 
   // One of the two. `like` is the wiring of default's frontend, with this space's name; no lease: it is default.
@@ -39,13 +40,17 @@ class Room {
     std::function<void(net::HttpResponse)> done;
   };
 
-  edge::Crossing* const crossing_;
+  void DrawToSpace(net::ServerCall& call);
+
+  edge::Window* const window_;
+  const std::size_t reactor_;
   std::shared_ptr<Lobby::Lease> lease_;
   std::shared_ptr<edge::EdgeBackend> across_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::vector<Visit*> visits_;
   std::vector<Page> waiting_pages_;
   std::size_t pages_ = 0;  // that the frontend has yet to answer
+  std::uint64_t calls_ = 0;
   int age_ = 0;
 };
 

@@ -1,0 +1,51 @@
+// CopyLog: the node's log as a copy sees it that may be lent to another reactor. Its batches cross to home, in order,
+// and share a sync with all others there.
+//
+// Owned by Copy. Thread rule: the copy's strand.
+#pragma once
+
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "edge/strand.h"
+#include "wal/log.h"
+
+namespace quorate::fleet {
+
+class CopyLog final : public wal::Journal {
+ public:
+  using Entries = std::vector<consensus::Entry>;
+
+  CopyLog(wal::Log& log, edge::Strand& strand) : log_(log), strand_(strand) {}
+
+  Incarnation incarnation() const override { return log_.incarnation(); }
+  consensus::Recovered TakeRecovered(GroupId group) override { return log_.TakeRecovered(group); }  // it opens at home
+
+  void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override {
+    auto durable = [weak = strand_.weak_from_this(), done = std::move(done)]() mutable {
+      if (const auto strand = weak.lock()) strand->FromHome(std::move(done));
+    };
+    strand_.ToHome([&log = log_, group, batch = std::move(batch), durable = std::move(durable)]() mutable {
+      log.Submit(group, std::move(batch), std::move(durable));
+    });
+  }
+
+  void Load(GroupId group, consensus::LoadLog wanted, std::function<void(Entries)> done) override {
+    auto loaded = [weak = strand_.weak_from_this(), done = std::move(done)](Entries entries) {
+      if (const auto strand = weak.lock())
+        strand->FromHome([done, entries = std::move(entries)]() mutable { done(std::move(entries)); });
+    };
+    strand_.ToHome([&log = log_, group, wanted, loaded = std::move(loaded)] { log.Load(group, wanted, loaded); });
+  }
+
+  void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override {
+    strand_.ToHome([&log = log_, group, meta, keep_from] { log.Release(group, meta, keep_from); });
+  }
+
+ private:
+  wal::Log& log_;
+  edge::Strand& strand_;
+};
+
+}  // namespace quorate::fleet

@@ -1,0 +1,33 @@
+// Lending: which busy spaces run on which reactors. A reactor does all for such a space, sockets too, so a small one
+// is best there and a large one at home, where all edges feed it.
+//
+// Used by remote::Lender. A plain function of its arguments, no thread rule.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+namespace quorate::fleet {
+
+// Loads are requests a second. What was lent comes back at half of either bound.
+struct LendingOptions {
+  std::uint64_t node_load = 1'000;  // below it home is not worth relieving
+  std::uint64_t space_load = 10;
+  std::uint64_t share_percent = 25;  // of the node's load, at most; it comes back at one and a half times that
+  std::uint64_t rest_ticks = 10;     // at home, after it was needed there
+};
+
+struct Claim {
+  std::uint64_t load = 0;
+  std::size_t reactor = 0;     // 0: home
+  std::size_t asked_from = 0;  // the reactor of a recent client, who may not be able to follow
+};
+
+// Sets each claim's reactor. `other_load` is home's besides.
+void Place(const std::vector<Claim*>& claims, std::uint64_t other_load, std::size_t reactors,
+           const LendingOptions& options);
+// Moves at most one, from the busiest reactor to the calmest, unless they differ by no more than small loads waver.
+void Even(const std::vector<Claim*>& claims, std::size_t reactors, const LendingOptions& options);
+
+}  // namespace quorate::fleet

@@ -1,0 +1,74 @@
+// KeptBackend: a space's backend for who asks it in place, on the home thread. Each call recalls the space, which
+// stays until the answer is given; after a watch or a download, for as long as this is there.
+//
+// Made by Backends::Find. Thread rule: the home thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "coord/backend.h"
+#include "edge/strand.h"
+
+namespace quorate::fleet::remote {
+
+class KeptBackend final : public coord::Backend {
+ public:
+  using Context = coord::RequestContext;
+
+  KeptBackend(edge::Strand& strand, std::shared_ptr<coord::Backend> space)
+      : strand_(strand), space_(std::move(space)) {}
+
+  void Propose(const Context& context, coord::Command command,
+               std::function<void(Result<coord::CommandOutcome>)> done) override {
+    space_->Propose(context, std::move(command), Keeping(std::move(done)));
+  }
+  void ReadBarrier(const Context& context, std::function<void(Status)> done) override {
+    space_->ReadBarrier(context, Keeping(std::move(done)));
+  }
+  void Read(const Context& context, coord::Query query, std::function<void(Result<coord::Answer>)> done) override {
+    space_->Read(context, std::move(query), Keeping(std::move(done)));
+  }
+  void Admit(const Context& context, coord::Right right, std::function<void(Status)> done) override {
+    space_->Admit(context, right, Keeping(std::move(done)));
+  }
+  coord::WatchHandle Watch(const Context& context, coord::WatchRequest request, coord::WatchSink* sink,
+                           std::function<void(Result<Revision>)> created) override {
+    kept_ = strand_.Keep();
+    return space_->Watch(context, std::move(request), sink, std::move(created));
+  }
+  void CancelWatch(coord::WatchHandle watch) override { space_->CancelWatch(watch); }
+  void AskProgress(std::vector<coord::WatchHandle> watches,
+                   std::function<void(std::optional<Revision>)> done) override {
+    space_->AskProgress(std::move(watches), Keeping(std::move(done)));
+  }
+  void ResumeWatches() override {
+    if (kept_ != nullptr) space_->ResumeWatches();
+  }
+  coord::ClusterView cluster() const override {
+    strand_.Recall();
+    return space_->cluster();
+  }
+  void MoveLeader(const Context& context, ReplicaId to, std::function<void(Status)> done) override {
+    space_->MoveLeader(context, to, Keeping(std::move(done)));
+  }
+  Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
+    kept_ = strand_.Keep();
+    return space_->OpenSnapshot(format);
+  }
+
+ private:
+  template <class Value>
+  std::function<void(Value)> Keeping(std::function<void(Value)> done) const {
+    return [kept = strand_.Keep(), done = std::move(done)](Value value) { done(std::move(value)); };
+  }
+
+  edge::Strand& strand_;
+  const std::shared_ptr<coord::Backend> space_;
+  std::shared_ptr<const void> kept_;
+};
+
+}  // namespace quorate::fleet::remote
