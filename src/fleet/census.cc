@@ -31,6 +31,7 @@ Writer CensusFrame(CensusWord word, GroupId group, std::uint64_t number) {
 
 Census::Census(Site& site, Copies& copies) : site_(site), copies_(copies) {
   site_.router.Listen(Channel::kCensus, this);
+  site_.take_census = std::bind_front(&Census::Take, this);
 }
 
 Census::~Census() {

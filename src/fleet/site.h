@@ -14,6 +14,7 @@
 #include "edge/strand.h"
 #include "env/random.h"
 #include "fleet/lending.h"
+#include "fleet/report.h"
 #include "fleet/router.h"
 #include "host/group_host.h"
 #include "store/engine.h"
@@ -51,6 +52,7 @@ struct Site {
   env::Random& random;
   host::GroupHost& first_group;
   Router router;
+  std::function<void(GroupId, std::function<void(Reports)>)> take_census = nullptr;  // Census::Take
   std::map<GroupId, std::weak_ptr<edge::Strand>> strands = {};
   std::size_t strands_swept = 0;  // how many were left then
 

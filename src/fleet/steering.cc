@@ -88,6 +88,8 @@ void Steering::ChangeMembers() {
   const auto heard = [this](ReplicaId copy) { return site_.Hears(copy); };
   const bool suffice =
       std::ranges::includes(voters, wanted) && 2 * std::ranges::count_if(wanted, heard) > std::ssize(wanted);
+  if (to_load_.generation != charter().generation) to_load_ = {charter().generation, copy_.host().machine().applied()};
+  if (suffice && voters != wanted && !NewcomersHaveLoaded()) return;
   std::set<ReplicaId> ids(wanted.begin(), wanted.end());
   if (!suffice && !QUORATE_BUG(fleet_leaves_before_the_newcomer_votes)) ids.insert(voters.begin(), voters.end());
   std::vector<coord::MemberInfo> table;
@@ -96,6 +98,25 @@ void Steering::ChangeMembers() {
     table.push_back({id, {}, {}, {}, !heard(id)});
   }
   reconfiguration_.Tick(table);
+}
+
+// A copy acknowledges a snapshot when it has the file, which may yet take long to load, or fail its hash.
+bool Steering::NewcomersHaveLoaded() {
+  std::vector<ReplicaId> newcomers = charter().wanted;
+  if (const coord::Space* row = space()) {
+    std::erase_if(newcomers, [row](ReplicaId copy) { return std::ranges::binary_search(row->voters, copy); });
+  }
+  if (newcomers.empty() || to_load_.reached || QUORATE_BUG(fleet_leaves_before_the_newcomer_has_loaded)) return true;
+  const GroupId group = copy_.spec().group;
+  site_.take_census(group, [group, newcomers, index = to_load_.index,
+                            done = Await([this] { to_load_.reached = true; })](Reports reports) {
+    const auto has_loaded = [&](const CopyReport& one) {
+      return one.applied >= index && std::ranges::binary_search(newcomers, one.copy);
+    };
+    const bool all = std::ranges::count_if(reports[group], has_loaded) == std::ssize(newcomers);
+    done(all ? Status() : Status::Unavailable("a newcomer has not loaded its state"));
+  });
+  return false;
 }
 
 // That this leader knows of the change is not enough: if it dies, the others must not need those who have left in order

@@ -1,7 +1,8 @@
 // Steering: what a space's leader does to make its group what the fleet's table wants, one step at a time:
 //   level    the group's feature level follows group 1's
 //   charter  it logs the table's newest generation. Leaders whose tables are behind do not lead it back then
-//   members  newcomers are taught, then vote; only when all vote do the others leave
+//   members  newcomers are taught, then vote; only when all vote, and have loaded what they were sent, do the
+//            others leave
 //   report   it tells the table who votes, upon which the nodes that have left drop their copies
 //   end      a closed space that no transaction needs is saved, and taken out of the table
 //
@@ -33,6 +34,7 @@ class Steering {
   const coord::Space* space() const;
   bool MembersAreWanted() const;
   void ChangeMembers();
+  bool NewcomersHaveLoaded();  // false: they are asked
   void Report();
   void End();
   // No other step is taken until it was called; `then` only after a success, and while this is there.
@@ -46,6 +48,11 @@ class Steering {
     std::uint64_t generation = 0;
     LogIndex index;
   } sealed_;  // an entry that was proposed when the members were those of this generation
+  struct {
+    std::uint64_t generation = 0;
+    LogIndex index;
+    bool reached = false;
+  } to_load_;  // how far this leader was when it began to change the members for this generation
   struct {
     bool quiet = false;
     std::uint64_t generation = 0;

@@ -1,9 +1,13 @@
+#include <utility>
+#include <vector>
+
 #include "sim/bugs.h"
 
 #ifdef QUORATE_BUGS
 namespace quorate::sim {
+namespace {
 
-std::vector<SeededBug> FleetBugs() {
+std::vector<SeededBug> BugsOfCopies() {
   return {
       {"fleet_copy_returns_under_its_id",
        "after a start, copies follow the table as it is executed again",
@@ -33,6 +37,10 @@ std::vector<SeededBug> FleetBugs() {
        "the old copy leaves while the new one is still taught",
        "Raft thesis 4.4: add servers before removing them",
        {"placement"}},
+      {"fleet_leaves_before_the_newcomer_has_loaded",
+       "the old copy leaves while the new one, which votes, is still loading its snapshot",
+       "fleet/steering.h",
+       {"placement"}},
       {"fleet_follows_older_generation",
        "a leader whose table is behind leads its space back",
        "coord/space/table.h, invariant 3",
@@ -57,6 +65,11 @@ std::vector<SeededBug> FleetBugs() {
        "followers sleep on while their leader's node is silent",
        "replica/sleep.h",
        {"sleep"}},
+  };
+}
+
+std::vector<SeededBug> BugsOfCrossings() {
+  return {
       {"fleet_events_of_another_space",
        "events that are passed on reach a watch of another space",
        "coord/watch.h",
@@ -69,15 +82,19 @@ std::vector<SeededBug> FleetBugs() {
        "a read is answered by a copy that has not passed its barrier",
        "Raft thesis 6.4",
        {"linearizability", "revision"}},
-      {"strand_home_overtakes_what_was_sent",
-       "what home gives a space that is back overtakes what it had sent after it",
-       "edge/strand.h, invariant 1",
-       {"invariant", "watch"}},
       {"strand_leaves_its_timers",
        "a space's timers do not go with it to another reactor",
        "edge/strand.h",
-       {"liveness", "sleep"}},
+       {"answered", "liveness", "sleep"}},
   };
+}
+
+}  // namespace
+
+std::vector<SeededBug> FleetBugs() {
+  std::vector<SeededBug> bugs = BugsOfCopies();
+  for (SeededBug& bug : BugsOfCrossings()) bugs.push_back(std::move(bug));
+  return bugs;
 }
 
 }  // namespace quorate::sim

@@ -63,6 +63,10 @@ void FleetLife::OnCopyBegun(fleet::Copy& copy) {
   parts_.monitor.spaces().Of(copy.spec().group).OnRecovered(copy.spec().self, copy.host().group().core());
 }
 
+void FleetLife::OnApplied(fleet::Copy& copy) {
+  parts_.monitor.spaces().OnLoaded(copy.spec().group, copy.spec().self);
+}
+
 coord::Backend& FleetLife::backend(GroupId space) {
   Asked& asked = asked_[space];
   if (asked.space == nullptr) {

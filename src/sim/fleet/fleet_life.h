@@ -44,6 +44,7 @@ class FleetLife final : private fleet::CopiesObserver {
  private:
   fleet::FleetOptions Options(const host::HostOptions& like, const StorageOptions& storage);
   void OnCopyBegun(fleet::Copy& copy) override;
+  void OnApplied(fleet::Copy& copy) override;
   void CheckNothingReleasedTooEarly(const fleet::Copy& copy) const;
 
   const Parts parts_;

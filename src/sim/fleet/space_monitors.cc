@@ -38,6 +38,13 @@ void SpaceMonitors::OnFirstExecuted(GroupId group, const coord::Machine& machine
   if (const std::size_t voters = space.monitor->members().voters.size(); voters < space.fewest) {
     space.monitor->Report("placement", "it has " + std::to_string(voters) + " voters, fewer than it ever asked for");
   }
+  const std::vector<ReplicaId> before = std::exchange(space.voters, space.monitor->members().voters);
+  if (std::ranges::includes(space.voters, before)) return;
+  for (const ReplicaId voter : space.voters) {
+    if (space.loaded.contains(voter) || std::ranges::binary_search(space.row.voters, voter)) continue;
+    space.monitor->Report("placement",
+                          "a voter leaves for copy " + std::to_string(voter.value) + ", which has no state");
+  }
 }
 
 bool SpaceMonitors::OnSent(ReplicaId from, ReplicaId to, const Bytes& frame) {

@@ -25,7 +25,8 @@ class SpaceMonitors {
     bool listed = true;  // in the table
     std::size_t fewest = 0;
     std::uint64_t followed = 0;
-    std::set<ReplicaId> ended = {};
+    std::set<ReplicaId> ended = {}, loaded = {};
+    std::vector<ReplicaId> voters = {};  // as of the last entry
     bool serves() const { return listed && row.phase == coord::Space::Phase::kServing; }
   };
 
@@ -42,6 +43,7 @@ class SpaceMonitors {
   void OnFirstExecuted(GroupId group, const coord::Machine& machine);  // an entry, by any member
   bool OnSent(ReplicaId from, ReplicaId to, const Bytes& frame);       // false: it is group 1's
   void OnBegins(GroupId group, ReplicaId copy);
+  void OnLoaded(GroupId group, ReplicaId copy) { spaces_.at(group).loaded.insert(copy); }  // it has a state
   void OnEnded(GroupId group, ReplicaId copy);
 
  private:
