@@ -20,15 +20,34 @@ Budget::Budget(Site& site, Copies& copies) : site_(site), copies_(copies) {
 
 void Budget::OnCopyBegun(Copy& copy) {
   copy.host().machine().LimitCache(site_.options.cache_bytes / (kBusyWeight + copies_.all().size()));
+  OnStirred(copy);
+}
+
+void Budget::OnReport(Copy& copy) {
+  written_ = true;
+  OnStirred(copy);
+}
+
+void Budget::OnCopyEnds(Copy& copy) {
+  flushing_.erase(copy.spec().group);
+  divided_ = false;
 }
 
 void Budget::Tick() {
   if (copies_.all().empty()) return;
   if (written_) BoundBacklog();
   if (++ticks_ % kTicksASecond != 0) return;
-  for (const auto& [group, copy] : copies_.all()) copy->Measure();
+  Measure();
   for (const GroupId group : site_.node.log.Laggards()) Flush(group, true);
-  if (ticks_ % kTicksBetweenDivisions == 0) DivideCache();
+  if (ticks_ % kTicksBetweenDivisions == 0 && !std::exchange(divided_, true)) DivideCache();
+}
+
+void Budget::Measure() {
+  divided_ = divided_ && lively_.empty();
+  std::erase_if(lively_, [this](GroupId group) {
+    Copy* copy = copies_.Find(group);
+    return copy == nullptr || !copy->Measure();
+  });
 }
 
 void Budget::BoundBacklog() {

@@ -28,8 +28,10 @@ class Budget final : private CopiesObserver {
  private:
   void OnCopyBegun(Copy& copy) override;
   void OnApplied(Copy&) override { written_ = true; }
-  void OnReport(Copy&) override { written_ = true; }
-  void OnCopyEnds(Copy& copy) override { flushing_.erase(copy.spec().group); }
+  void OnStirred(Copy& copy) override { lively_.insert(copy.spec().group); }
+  void OnReport(Copy& copy) override;
+  void OnCopyEnds(Copy& copy) override;
+  void Measure();
   void BoundBacklog();
   void DivideCache();
   void Flush(GroupId group, bool release);
@@ -39,7 +41,9 @@ class Budget final : private CopiesObserver {
   Site& site_;
   Copies& copies_;
   std::uint64_t ticks_ = 0;
-  bool written_ = false;  // since the backlog was last found within its bound
+  bool written_ = false;      // since the backlog was last found within its bound
+  bool divided_ = false;      // the cache, and all have slept since
+  std::set<GroupId> lively_;  // those that sleep are not looked at
   std::set<GroupId> flushing_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

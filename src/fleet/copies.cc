@@ -129,12 +129,15 @@ void Copies::Run(const CopySpec& spec) {
   const auto applied = [this](Copy& copy) {
     if (!ending_.contains(copy.spec().group)) TellApplied(copy);
   };
+  const auto stirred = [this](Copy& copy) {
+    for (CopiesObserver* observer : observers_) observer->OnStirred(copy);
+  };
   const auto damaged = [this, group = spec.group](const Status& why) {
     site_.node.executor.Post(WhileRunning([this, group, why] {
       if (const Copy* copy = Find(group)) Break(copy->spec(), why);
     }));
   };
-  Result<std::unique_ptr<Copy>> opened = Copy::Open(site_, spec, {applied, damaged});
+  Result<std::unique_ptr<Copy>> opened = Copy::Open(site_, spec, {applied, stirred, damaged});
   if (!opened.ok()) return Break(spec, opened.status());
   Copy& copy = *(running_[spec.group] = *std::move(opened));
   followed_[spec.group] = 0;

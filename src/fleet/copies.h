@@ -25,6 +25,7 @@ class CopiesObserver {
   virtual void OnCopyBegun(Copy&) {}
   virtual void OnApplied(Copy&) {
   }  // after its turn's events, before the answers; not while it is lent, but when it is back
+  virtual void OnStirred(Copy&) {}
   virtual void OnReport(Copy&) {}  // of one that is lent
   // Find knows it no more. Its proposals, barriers and reads are still answered; all else is to be let go now.
   virtual void OnCopyEnds(Copy&) {}

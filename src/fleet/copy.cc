@@ -34,15 +34,16 @@ Status Copy::Start(Sinks sinks) {
   Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(of_machine), *engine_);
   if (!machine.ok()) return machine.status();
 
+  on_stirred_ = std::move(sinks.on_stirred);
   host::Surroundings around;
   around.linked = [this] { return links_.Linked(); };
   around.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
     applied_at_ns_ = site_.now_ns();
-    stirred_ = true;
+    Stir();
     strand_->lent() ? on_applied_away_() : on_applied(*this);
   };
   around.chores = [this] {
-    stirred_ = true;
+    Stir();
     MeetMembers();
     if (!strand_->lent()) steering_->Tick();
   };
@@ -81,6 +82,10 @@ host::HostOptions Copy::Options(Done on_damage) {
     };
   }
   return options;
+}
+
+void Copy::Stir() {
+  if (!std::exchange(stirred_, true) && !strand_->lent()) on_stirred_(*this);
 }
 
 void Copy::MeetMembers() {
@@ -210,7 +215,7 @@ std::uint64_t Copy::requests() const {
 }
 
 // What it executes to catch up is no load.
-void Copy::Measure() {
+bool Copy::Measure() {
   const std::uint64_t before = requests_;
   if (strand_->lent()) {
     requests_ = reported_.requests;
@@ -218,6 +223,7 @@ void Copy::Measure() {
     requests_ = serves() && host_->present().now() ? RequestsOf(*host_) : 0;
   }
   load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (before == 0 || requests_ == 0 ? 0 : requests_ - before);
+  return strand_->lent() || load_sum_ != 0;
 }
 
 std::uint64_t Copy::load() const {

@@ -24,6 +24,7 @@ class Copy {
  public:
   struct Sinks {
     std::function<void(Copy&)> on_applied;  // as host::Surroundings'
+    std::function<void(Copy&)> on_stirred;  // at home, when stirred() becomes true
     Done on_damage;                         // of this copy's own state
   };
   struct Figures : CopyReport {
@@ -53,6 +54,7 @@ class Copy {
   void WithFreshClock(Done done);
   void KeepLast(Done done);  // FleetOptions::keep_last, unless that was done
   bool keeping() const { return keeping_; }
+  bool stirred() const { return stirred_; }  // it was awake since the last Measure
   void NoteRead() { ++reads_; }
   Figures Look() const;   // without its load
   bool IsSteady() const;  // it needs nothing of home but log and links
@@ -72,13 +74,14 @@ class Copy {
   std::uint64_t size_bytes() const { return strand_->lent() ? reported_.size_bytes : host_->machine().size_bytes(); }
   std::uint64_t backlog_bytes() const;
   std::uint64_t requests() const;  // as RequestsOf, and all reads
-  void Measure();                  // once a second
+  bool Measure();                  // once a second; false: there is no need before it stirs
   std::uint64_t load() const;      // entries and read barriers a second, lately
 
  private:
   Copy(Site& site, CopySpec spec) : site_(site), spec_(std::move(spec)) {}
   Status Start(Sinks sinks);
   host::HostOptions Options(Done on_damage);
+  void Stir();
   void MeetMembers();
   bool HearsAMajority() const;
 
@@ -90,12 +93,13 @@ class Copy {
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<host::GroupHost> host_;
   std::optional<Steering> steering_;
+  std::function<void(Copy&)> on_stirred_;
   std::function<void()> on_applied_away_;
   std::int64_t quota_bytes_ = 0;
   std::uint64_t applied_at_ns_ = 0, reads_ = 0;
   std::uint64_t requests_ = 0;  // at the last Measure
   std::uint64_t load_sum_ = 0;
-  bool stirred_ = true;  // it was awake since the last Measure, which looks at no other
+  bool stirred_ = true;
   std::atomic<bool> held_ = false;
   bool keeping_ = false;
   bool kept_ = false;

@@ -9,6 +9,7 @@ namespace {
 
 constexpr char kChannelMark = 'c';  // where the frames of replica/peer_message.h have their version
 constexpr std::size_t kHeadBytes = 2;
+constexpr std::uint64_t kPatientBeats = 5;
 
 }  // namespace
 
@@ -30,11 +31,16 @@ Writer Router::Frame(Channel channel, std::size_t body_bytes) {
 }
 
 // Beats are counted, not time: a node that was itself held up blames nobody. Who talks with this node in group 1
-// hears from it there.
+// hears from it there. Each beat wakes both ends, so with patience enough every other one is left out.
 void Router::Beat() {
+  const std::uint64_t every = silent_after_ >= kPatientBeats ? 2 : 1;
   for (auto& [seat, peer] : peers_) {
     if (!peer.link) continue;
-    if (!std::exchange(peer.talks, false)) Send(peer.node, Frame(Channel::kHeartbeat));
+    if (std::exchange(peer.talks, false)) {
+      peer.beats_unsent = 0;
+    } else if (++peer.beats_unsent % every == 0) {
+      Send(peer.node, Frame(Channel::kHeartbeat));
+    }
     if (++peer.beats_missed != silent_after_) continue;
     before_change_();
     peer.silent = true;

@@ -50,6 +50,7 @@ class Router final : public env::TransportListener {
     bool refused = false;
     bool silent = false;
     std::uint64_t beats_missed = 0;
+    std::uint64_t beats_unsent = 0;
     bool talks = false;  // in group 1, since the last beat
   };
 

@@ -50,5 +50,30 @@ TEST_F(RouterTest, SilenceIsCountedAlsoForWhoTalked) {
   EXPECT_FALSE(router_.Hears(kTalker));
 }
 
+TEST_F(RouterTest, WithPatienceEnoughEveryOtherBeatIsLeftOut) {
+  Router patient(*this, 5);
+  patient.Start(first_group_);
+  patient.OnLinkUp(kOther, LinkId(1), Incarnation(1));
+  for (int beat = 0; beat < 6; ++beat) patient.Beat();
+  EXPECT_EQ(beaten_.size(), 3u);
+}
+
+// Spaces on other reactors read this without a lock.
+TEST_F(RouterTest, WhatIsKnownOfPeersChangesOnlyAfterAWarning) {
+  std::vector<std::pair<LinkId, bool>> warned;
+  router_.BeforeChange([&] { warned.emplace_back(router_.LinkOf(kOther), router_.Hears(kOther)); });
+  for (int beat = 0; beat < 5; ++beat) {
+    Hear(kTalker, coord::kFleetGroup);
+    Beat();
+  }
+  Hear(kOther, GroupId());
+  router_.OnLinkDown(kOther, LinkId(3));
+  router_.OnLinkRefused(kOther);
+  router_.OnLinkRefused(kOther);
+  router_.OnLinkUp(kOther, LinkId(4), Incarnation(2));
+  const LinkId first(3), none;
+  EXPECT_EQ(warned, (decltype(warned){{first, true}, {first, false}, {first, true}, {none, false}, {none, false}}));
+}
+
 }  // namespace
 }  // namespace quorate::fleet

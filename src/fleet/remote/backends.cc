@@ -63,6 +63,7 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
   }
 
   bool TickAtHome(remote::SpaceBackend& space) {
+    if (space.Dozes()) return true;
     if (Copy* copy = space.desk().copy()) lender.Notice(*copy);
     return space.Tick();
   }

@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::uint64_t kUnusedTicks = 30;
 constexpr std::uint64_t kMarkTicks = 30;
+constexpr std::uint64_t kDozeTicks = 10;
+static_assert(kMarkTicks % kDozeTicks == 0);
 
 template <class... Each, class Variant>
 bool IsOneOf(const Variant& one) {
@@ -304,6 +306,14 @@ void SpaceBackend::Mark() {
   marked_compaction_ = desk_.copy()->host().machine().compact_revision();
   desk_.Mark();
   watches_.Mark();
+}
+
+bool SpaceBackend::Dozes() {
+  const Copy* copy = route_.here();
+  if ((ticks_ + 1) % kDozeTicks == 0 || copy == nullptr || copy->stirred() || !calls_.empty() || !desk_.idle())
+    return false;
+  ++ticks_;
+  return true;
 }
 
 bool SpaceBackend::Tick() {

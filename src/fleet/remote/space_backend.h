@@ -58,7 +58,8 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
   void OnSilent(ReplicaId node);
   void OnApplied();
   void OnCopyEnds();
-  bool Tick();  // false: nobody has used it for a while
+  bool Dozes();  // through this tick: its copy here sleeps, and nothing is under way
+  bool Tick();   // false: nobody has used it for a while
   Desk& desk() { return desk_; }
   Route& route() { return route_; }
   Calls& calls() { return calls_; }
