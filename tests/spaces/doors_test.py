@@ -122,6 +122,13 @@ def a_taken_port_is_tried_again_and_goes_with_its_space():
     assert [watch.tenant.get(b"k") for watch in watches] == [None] * 3
 
 
+def a_port_of_the_node_itself_is_refused():
+    create("modest", "n1")
+    for command, address, flag in ((("create", "greedy"), n1.etcd, "etcd"), (("update", "modest"), n1.peer, "peer")):
+        refused(f"for itself (--listen-{flag})", fleet.quorate, "space", *command, "--listen-consul", f":{address.split(':')[1]}", at=n1)
+    refused("no space", fleet.describe, "greedy")
+
+
 def websockets_and_our_own_clients_name_a_space():
     for name in ("ours0", "ours1"):
         create(name, "n1")
@@ -266,6 +273,6 @@ if __name__ == "__main__":
     with three_nodes(prepare=bind_by_flags) as fleet:
         n1, n2, n3 = fleet.members
         run([etcdctl_has_an_etcd_of_its_own_at_every_node, a_port_leads_to_its_space_and_no_other,
-             a_taken_port_is_tried_again_and_goes_with_its_space, websockets_and_our_own_clients_name_a_space,
+             a_taken_port_is_tried_again_and_goes_with_its_space, a_port_of_the_node_itself_is_refused, websockets_and_our_own_clients_name_a_space,
              watches_and_waits_go_on_while_the_copy_moves, kazoo_keeps_its_session_with_a_copy_and_without, consul_and_dns_are_relayed,
              garbage_stops_nobody, a_watch_outlives_the_node_that_served_it, nodes_stop_cleanly_with_clients_in_their_spaces])

@@ -5,6 +5,7 @@
 #include "coord/space/texts.h"
 #include "fleet/balance.h"
 #include "server/spaces/messages.h"
+#include "server/spaces/own_ports.h"
 
 namespace quorate::server::spaces {
 namespace {
@@ -77,17 +78,21 @@ fleet::Done Service::ThenShow(std::string name, Answer answer) {
 void Service::Create(const v1::SpaceRequest& request, const Answer& answer) {
   Result<coord::Space> space = NewSpace(request);
   if (!space.ok()) return answer(space.status());
+  if (const Status free = CheckNotOwnPorts(config_, space->ports); !free.ok()) return answer(free);
   fleet_.admin().Create(*std::move(space), [show = ThenShow(request.name(), answer)](const Result<GroupId>& made) {
     show(made.status());
   });
 }
 
 void Service::Update(const v1::SpaceRequest& request, const Answer& answer) {
-  const auto change = [request](coord::Space& space) {
-    if (request.protocol().empty() || request.protocol() == consensus::ProtocolName(space.protocol)) {
-      return TakeSettings(request, space);
+  const auto change = [this, request](coord::Space& space) {
+    if (!request.protocol().empty() && request.protocol() != consensus::ProtocolName(space.protocol)) {
+      return Status::InvalidArgument("quorate: a space keeps its protocol: restore a snapshot of it into a new one");
     }
-    return Status::InvalidArgument("quorate: a space keeps its protocol: restore a snapshot of it into a new one");
+    coord::Space asked;
+    RETURN_IF_ERROR(TakeSettings(request, asked));
+    RETURN_IF_ERROR(CheckNotOwnPorts(config_, asked.ports));
+    return TakeSettings(request, space);
   };
   fleet_.admin().Update(request.name(), change, ThenShow(request.name(), answer));
 }
