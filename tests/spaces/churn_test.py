@@ -14,11 +14,12 @@ import random
 import re
 import shutil
 import signal
+import subprocess
 import threading
 import time
 
 import grpc
-from fleet import CommandFailed, Fleet, free_ports, run, wait_for
+from fleet import QUORATE, CommandFailed, Fleet, free_ports, run, wait_for
 from history import REGISTERS, History
 from tenant import EDGES, NO_EDGES, Tenant, Watch, rpc
 
@@ -120,11 +121,20 @@ class Churn:
 
     def use(self, chance):
         """Some spaces are left alone for some seconds, so that they fall asleep."""
-        while not self.quiet.wait(0.03):
+        while not self.quiet.wait(0.01):
             turn = int(time.monotonic() / 2)
             if history := self.living.get(NAMES[(turn + chance.randrange(6)) % len(NAMES)]):
                 with contextlib.suppress(CommandFailed):
                     chance.choices((self.put, self.read, self.swap, self.lease, self.look_at_leases), (8, 8, 3, 1, 1))[0](history, chance)
+
+    def hum(self, chance):
+        """In spells the nodes are so busy with `default` that those with edges lend them the spaces that are in use."""
+        while not self.quiet.wait(chance.uniform(0, 3)):
+            subprocess.run([QUORATE, *"bench watch --watches 1 --rate 1200 --inflight 32 --value-bytes 16 --seconds 6".split(),
+                            "--endpoints", chance.choice(self.fleet.members).etcd], capture_output=True)
+            with contextlib.suppress(CommandFailed, OSError):
+                self.fleet.call("kv/compaction", {"revision": self.fleet.call("maintenance/status")["header"]["revision"]})
+                self.counts["loans on n1"] = int(self.fleet.members[0].metric("quorate_spaces_loans_total"))
 
     def watch(self, name, chance):
         """Goes on at another node when its stream ends, as etcd's clients do."""
@@ -316,7 +326,7 @@ class Churn:
 
     def go(self):
         with concurrent.futures.ThreadPoolExecutor(2 * len(NAMES)) as pool:
-            works = [self.disturb, *[self.use] * 4, *[functools.partial(self.watch, name) for name in NAMES]]
+            works = [self.disturb, self.hum, *[self.use] * 4, *[functools.partial(self.watch, name) for name in NAMES]]
             threads = [pool.submit(work, random.Random(f"{SEED} {number}")) for number, work in enumerate(works)]
             for thread in threads:
                 thread.add_done_callback(lambda _: self.quiet.set())  # before that, only by a failure
@@ -352,13 +362,18 @@ def files(node):
 
 
 def nothing_is_left(fleet, first_descriptors, first_files):
+    def no_more_files(node):
+        if more := files(node) - first_files:
+            raise CommandFailed(" ".join(more))
+        return True
     for node in fleet.members:
         for metric in ("quorate_spaces", "quorate_spaces_in_use", "quorate_spaces_watches", "quorate_etcd_connections", "quorate_etcd_calls"):
             wait_for(f"{metric} of {node.name} to be 0", lambda: node.metric(metric) == 0)
         wait_for(f"{node.name} to have no copy", lambda: "quorate_space_copies" not in fleet.metrics(node))
-        wait_for(f"{node.name} to have no more files than at first", lambda: files(node) <= first_files)
     segments = [segment for node in fleet.members for segment in (node.data_dir / "wal").glob("*.segment")]
     wait_for("the log to be let go", lambda: fleet.put("default", "much", "v" * MIB) and not any(segment.exists() for segment in segments))
+    for node in fleet.members:  # a snapshot of `default` that it was sent goes with the log
+        wait_for(f"{node.name} to have no more files than at first", lambda: no_more_files(node))
 
     def closed():
         if len(now := descriptors(fleet.members[0])) > first_descriptors:

@@ -15,18 +15,25 @@ NO_EDGES = ("--reactors", "0")
 
 
 @contextlib.contextmanager
-def three_nodes(*flags, prepare=lambda fleet: None):
-    """n2 serves all its clients on edges. Elections are slow, so that a busy machine causes none."""
-    with Fleet(3, start=False, flags=("--bcrypt-cost", "4", "--election-timeout", "2000", *flags)) as fleet:
-        prepare(fleet)
-        for member in fleet.members:
-            member.start(*(EDGES if member.name == "n2" else NO_EDGES))
-        fleet.wait_healthy()
+def for_all_cases(fleet):
+    """Around `run`, which exits."""
+    with fleet:
         try:
             yield fleet
         except SystemExit as end:
             if end.code:  # else nobody wants the nodes' logs
                 raise
+
+
+@contextlib.contextmanager
+def three_nodes(*flags, prepare=lambda fleet: None):
+    """n2 serves all its clients on edges. Elections are slow, so that a busy machine causes none."""
+    with for_all_cases(Fleet(3, start=False, flags=("--bcrypt-cost", "4", "--election-timeout", "2000", *flags))) as fleet:
+        prepare(fleet)
+        for member in fleet.members:
+            member.start(*(EDGES if member.name == "n2" else NO_EDGES))
+        fleet.wait_healthy()
+        yield fleet
 
 
 def settle_in(fleet, name):
