@@ -61,11 +61,15 @@ def create(cluster: Any, count: int) -> list[str]:
 
 
 def percent_of_a_core(processes: list[Any], seconds: int = 5) -> float:
+    """The median of three: what a wake-up costs wavers with all else that the machine does."""
     def used_ns() -> int:
         return sum(int(file.read_text().split()[0]) for one in processes for file in pathlib.Path(f"/proc/{one.pid}/task").glob("*/schedstat"))
-    before = used_ns()
-    time.sleep(seconds)
-    return (used_ns() - before) / seconds / 1e7
+
+    def once() -> float:
+        before = used_ns()
+        time.sleep(seconds)
+        return (used_ns() - before) / seconds / 1e7
+    return statistics.median(once() for _ in range(3))
 
 
 def seconds_until_all_write(cluster: Any, names: list[str]) -> float:
