@@ -167,8 +167,8 @@ def main() -> None:
     parts = {part.__name__: part for part in (idle, busy, etcds)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(parts))
-    parser.add_argument("--seconds", type=float, default=1, help="of each round")
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--seconds", type=float, default=2, help="of each round")
+    parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/ alone")
     arguments = parser.parse_args()
     if unknown := set(arguments.parts) - set(parts):

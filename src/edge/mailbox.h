@@ -2,7 +2,7 @@
 // one lock and at most one wake-up, however many they are.
 //
 // Used by the parts of EdgeBackend, and by server/reactors. Thread rule: the sender's thread; tasks run, and are
-// destroyed, on the receiver's. Neither executor runs any more once the mailbox is gone.
+// destroyed, on the receiver's. Neither executor has a task of it left when the mailbox goes.
 // Invariant: tasks run in the order in which they were added. How many may wait is the senders' care (window.h,
 // watches.h).
 #pragma once

@@ -47,12 +47,14 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   // From home, on the strand: as Executor::Dispatch.
   template <class Work>
   void FromHome(Work&& task) {
-    !lent_&& incoming_ == 0 ? task() : SendIn(std::forward<Work>(task));
+    if (lent_ || incoming_ != 0) return SendIn(std::forward<Work>(task));
+    task();
   }
-  // From the strand, at home. `task` touches nothing of the strand's owners.
+  // From the strand, at home. The strand may be running elsewhere meanwhile: `task` leaves its state alone.
   template <class Work>
   void ToHome(Work&& task) {
-    !lent_&& outgoing_ == 0 ? task() : SendOut(std::forward<Work>(task));
+    if (lent_ || outgoing_ != 0) return SendOut(std::forward<Work>(task));
+    task();
   }
   // From the strand, at home and with the strand there: for what is out of the ordinary.
   void GoHome(Task task = [] {});
@@ -89,7 +91,6 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
 
   // Changed by home under both locks. Stays are numbered: what was left with a reactor in a former one does nothing.
   bool lent_ = false;
-  bool scheduled_ = false;  // but this, under mutex_ alone: where_ will run what is posted
   env::Executor* where_ = &home_;
   std::uint64_t stay_ = 1;
   std::atomic<std::uint64_t> open_stay_ = 1;                // in which tasks may still begin
@@ -103,6 +104,7 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
 
   std::mutex mutex_;
   std::vector<Task> posted_, for_home_;
+  bool scheduled_ = false;  // where_ will run what is posted
 
   std::shared_ptr<const void> keepers_;
   bool was_kept_ = false;

@@ -23,8 +23,8 @@ class CopiesObserver {
   virtual ~CopiesObserver() = default;
   virtual void OnTableChanged() {}
   virtual void OnCopyBegun(Copy&) {}
-  virtual void OnApplied(Copy&) {
-  }  // after its turn's events, before the answers; not while it is lent, but when it is back
+  // After its turn's events, before the answers; not while it is lent, but when it is back.
+  virtual void OnApplied(Copy&) {}
   virtual void OnStirred(Copy&) {}
   virtual void OnReport(Copy&) {}  // of one that is lent
   // Find knows it no more. Its proposals, barriers and reads are still answered; all else is to be let go now.

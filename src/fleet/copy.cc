@@ -176,9 +176,16 @@ void Copy::Tell(std::function<void(host::GroupHost&)> task) {
 
 // ---- figures
 
-std::uint64_t RequestsOf(host::GroupHost& host) {
-  const replica::GroupStatus status = host.group().status();
+namespace {
+
+std::uint64_t RequestsIn(const replica::GroupStatus& status) {
   return status.applied.value + status.read_barriers;
+}
+
+}  // namespace
+
+std::uint64_t RequestsOf(host::GroupHost& host) {
+  return RequestsIn(host.group().status());
 }
 
 Copy::Figures Copy::Look() const {
@@ -196,7 +203,7 @@ Copy::Figures Copy::Look() const {
            .size_bytes = machine.size_bytes()},
           host_->present().now(),
           machine.backlog_bytes(),
-          RequestsOf(*host_),
+          RequestsIn(status),
           reads_};
 }
 

@@ -332,6 +332,7 @@ class Churn:
                 thread.add_done_callback(lambda _: self.quiet.set())  # before that, only by a failure
             try:
                 self.operate()
+                wait_for("n1 to have lent a space", lambda: self.quiet.is_set() or self.counts["loans on n1"] > 0)
                 self.quiet.set()
                 for thread in threads:
                     if thread in threads[:-len(NAMES)] or thread.done():
@@ -362,14 +363,15 @@ def files(node):
 
 
 def nothing_is_left(fleet, first_descriptors, first_files):
-    def no_more_files(node):
-        if more := files(node) - first_files:
+    def no_more_files(node, but=""):
+        if more := [name for name in files(node) - first_files if not re.fullmatch(but, name)]:
             raise CommandFailed(" ".join(more))
         return True
     for node in fleet.members:
         for metric in ("quorate_spaces", "quorate_spaces_in_use", "quorate_spaces_watches", "quorate_etcd_connections", "quorate_etcd_calls"):
             wait_for(f"{metric} of {node.name} to be 0", lambda: node.metric(metric) == 0)
         wait_for(f"{node.name} to have no copy", lambda: "quorate_space_copies" not in fleet.metrics(node))
+        wait_for(f"{node.name} to have no file of a space", lambda: no_more_files(node, but=r"snapshots/[0-9a-f]+\.snap"))
     segments = [segment for node in fleet.members for segment in (node.data_dir / "wal").glob("*.segment")]
     wait_for("the log to be let go", lambda: fleet.put("default", "much", "v" * MIB) and not any(segment.exists() for segment in segments))
     for node in fleet.members:  # a snapshot of `default` that it was sent goes with the log

@@ -19,7 +19,7 @@ EDGE_NAMES = ("edge-1", "edge-2")
 def load(nodes, words):
     """For as long as it is needed, whatever becomes of the nodes."""
     endpoints = ",".join(node.etcd for node in nodes)
-    with subprocess.Popen([QUORATE, "bench", *words.split(), "--value-bytes", "16", "--seconds", "3600", "--endpoints", endpoints],
+    with subprocess.Popen([QUORATE, "bench", *words.split(), "--seconds", "3600", "--endpoints", endpoints],
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as bench:
         try:
             yield
@@ -56,7 +56,7 @@ def connections_follow_a_space_out_and_go_back():
                 tenant.put(b"k")
             return by_edge(node, "quorate_reactor_connections")
         assert spread_after_puts() == [2, 2]
-        with load([node], "put --conns 2 --inflight 32"):
+        with load([node], "put --conns 2 --inflight 32 --value-bytes 16"):
             wait_for("them to be with their space", lambda: spread_after_puts() == [1 + 4 * here for here in lent(node)])
         wait_for("them to be back", lambda: spread_after_puts() == [2, 2] and lent(node) == [0, 0])
 
@@ -66,7 +66,7 @@ def busy_spaces_are_spread_over_the_edges():
     for number, name in enumerate(SPACES):
         fleet.create(name, "--on", "n1,n2,n3", "--protocol", PROTOCOLS[number % 3])
         settle_in(fleet, name)
-    loads.enter_context(load(fleet.members, f"put --space s --spaces {len(SPACES)} --conns {4 * len(SPACES)} --inflight 4"))
+    loads.enter_context(load(fleet.members, f"put --space s --spaces {len(SPACES)} --conns {4 * len(SPACES)} --inflight 4 --value-bytes 16"))
     wait_lent(holders, len(SPACES))
     wait_for("each edge to have some", lambda: all(all(lent(node)) for node in holders))
 
@@ -104,6 +104,16 @@ def large_answers_cross_to_a_node_without_a_copy():
         tenant.put(b"large%d" % number, bytes([number]) * (1 << 20))
     assert [kv.value[-1] for kv in tenant.call("KV/Range", key=b"large", range_end=b"largf").kvs] == list(range(8))
     fleet.quorate("snapshot", "save", fleet.directory / "s1.snap", "--space", "s1", at=fleet.members[3])
+    wait_lent(holders, len(SPACES))
+
+
+def a_flood_holds_up_no_neighbour():
+    flooder = Tenant(holders[0].etcd, "s3")
+    flood = [flooder.begin("KV/Put", key=b"flood", value=bytes(1 << 20)) for _ in range(64)]
+    neighbour = Tenant(holders[0].etcd, "s1")
+    while not all(put.done() for put in flood):
+        neighbour.call("KV/Put", key=b"beside")
+    assert len({put.result().header.revision for put in flood}) == len(flood)
     wait_lent(holders, len(SPACES))
 
 
@@ -153,6 +163,9 @@ def nodes_pause_die_and_stop():
 def transactions_moves_and_deletions_call_them_home():
     succeeds("bench", "dtx", "--across", "s0,s1", "--seconds", "2", "--endpoints", holders[0].etcd)
     wait_lent(holders, len(SPACES))
+    with load(holders[:1], "dtx --across s0,s1"):
+        wait_lent(holders[:1], len(SPACES) - 2)
+    wait_lent(holders, len(SPACES))
     fleet.quorate("space", "update", "s5", "--on", "n1,n2,n4")
     fleet.wait_serving("s5", ["n1", "n2", "n4"])
     fleet.quorate("space", "delete", "s4", "--confirm", "s4")
@@ -166,4 +179,5 @@ if __name__ == "__main__":
         holders = fleet.members[:3]
         run([connections_follow_a_space_out_and_go_back, busy_spaces_are_spread_over_the_edges,
              clients_get_all_that_they_get_at_home, large_answers_cross_to_a_node_without_a_copy, a_quota_and_a_backup_reach_them,
-             one_stays_at_home_while_zookeeper_has_a_client_there, nodes_pause_die_and_stop, transactions_moves_and_deletions_call_them_home])
+             a_flood_holds_up_no_neighbour, one_stays_at_home_while_zookeeper_has_a_client_there, nodes_pause_die_and_stop,
+             transactions_moves_and_deletions_call_them_home])

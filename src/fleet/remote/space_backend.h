@@ -48,7 +48,7 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
   void ProposeIfSmall(coord::RequestContext context, coord::Command command,
                       std::function<void(ProposedOrNot)> done) override;
 
-  // ---- at home, wherever it is
+  // ---- from the home thread, lent or not
   std::shared_ptr<coord::Backend> Hold();
   edge::Strand& strand() const { return courier_.strand(); }
   Courier& courier() { return courier_; }

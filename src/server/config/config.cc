@@ -172,10 +172,6 @@ Status SetTls(const ServeFlags& flags, ServeConfig* config) {
   return SetCertificateRules(flags, config);
 }
 
-bool IsWildcard(const std::string& host) {
-  return host == "0.0.0.0" || host == "::" || host == "*";
-}
-
 Result<std::vector<Member>> ParseInitialCluster(const ServeFlags& flags, const ServeConfig& config) {
   std::vector<Member> members;
   for (const std::string_view item : SplitList(flags.initial_cluster)) {
@@ -555,6 +551,10 @@ Result<HostPort> ParseAddress(std::string_view text) {
 
 std::string ClientAddress::ToUrl() const {
   return (IsSocketFile(*this) ? "" : tls ? "https://" : "http://") + at.ToString();
+}
+
+bool IsWildcard(const std::string& host) {
+  return host == "0.0.0.0" || host == "::" || host == "*";
 }
 
 std::string PeerUrl(const ServeConfig& config, const HostPort& peer) {

@@ -205,6 +205,8 @@ struct ServeConfig {
   std::shared_ptr<const consul::Settings> consul;
 };
 
+bool IsWildcard(const std::string& host);  // it stands for all of the machine's addresses
+
 // "https://HOST:PORT" with TLS between the members, else "http://HOST:PORT".
 std::string PeerUrl(const ServeConfig& config, const HostPort& peer);
 

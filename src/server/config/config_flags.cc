@@ -154,8 +154,7 @@ const std::vector<FlagSpec>& LimitFlags() {
        "calls", "the most calls that a client may have open on one connection"},
       {"reactors", &Flags::reactors, Kind::kNumber, Group::kLimits, "NUMBER", "", "threads",
        "threads for clients' connections and busy spaces beside the home thread, 0 to 64; without it none on two "
-       "cores, "
-       "else one less than the cores, at most 6"},
+       "cores, else one less than the cores, at most 6"},
       {"home-connections", &Flags::home_connections, Kind::kNumber, Group::kLimits, "NUMBER", "1", "connections",
        "how many connections the home thread serves itself when there are --reactors: they are answered "
        "sooner"},

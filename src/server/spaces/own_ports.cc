@@ -28,24 +28,27 @@ std::vector<std::pair<const char*, HostPort>> OwnPortsOf(const ServeConfig& conf
   return own;
 }
 
-bool HostsOverlap(const std::string& one, const std::string& other) {
-  const auto any = [](const std::string& host) { return host == "0.0.0.0" || host == "::"; };
-  return one == other || any(one) || any(other);
-}
-
-// One without a host opens on those of --listen-etcd.
-bool OpensOn(const ServeConfig& config, const coord::SpacePort& port, const std::string& host) {
-  if (!port.host.empty()) return HostsOverlap(port.host, host);
-  return std::ranges::any_of(config.listen_etcd,
-                             [&host](const ClientAddress& address) { return HostsOverlap(address.at.host, host); });
-}
-
 }  // namespace
+
+std::vector<std::string> HostsOf(const ServeConfig& config, const coord::SpacePort& port) {
+  if (!port.host.empty()) return {port.host};
+  std::vector<std::string> hosts;
+  for (const ClientAddress& own : config.listen_etcd) {
+    if (own.at.port == 0) continue;
+    if (IsWildcard(own.at.host)) return {own.at.host};
+    hosts.push_back(own.at.host);
+  }
+  if (hosts.empty()) hosts.emplace_back("127.0.0.1");
+  return hosts;
+}
 
 Status CheckNotOwnPorts(const ServeConfig& config, const std::vector<coord::SpacePort>& ports) {
   for (const auto& [flag, own] : OwnPortsOf(config)) {
+    const auto overlaps = [&taken = own.host](const std::string& host) {
+      return host == taken || IsWildcard(host) || IsWildcard(taken);
+    };
     for (const coord::SpacePort& port : ports) {
-      if (own.port != port.port || !OpensOn(config, port, own.host)) continue;
+      if (own.port != port.port || std::ranges::none_of(HostsOf(config, port), overlaps)) continue;
       return Status::InvalidArgument("quorate: node " + config.name + " has port " + std::to_string(own.port) +
                                      " for itself (--" + flag + "): choose another");
     }

@@ -85,13 +85,13 @@ void Service::Create(const v1::SpaceRequest& request, const Answer& answer) {
 }
 
 void Service::Update(const v1::SpaceRequest& request, const Answer& answer) {
-  const auto change = [this, request](coord::Space& space) {
+  coord::Space asked;  // with none of the ports that the space has already
+  if (const Status taken = TakeSettings(request, asked); !taken.ok()) return answer(taken);
+  if (const Status free = CheckNotOwnPorts(config_, asked.ports); !free.ok()) return answer(free);
+  const auto change = [request](coord::Space& space) {
     if (!request.protocol().empty() && request.protocol() != consensus::ProtocolName(space.protocol)) {
       return Status::InvalidArgument("quorate: a space keeps its protocol: restore a snapshot of it into a new one");
     }
-    coord::Space asked;
-    RETURN_IF_ERROR(TakeSettings(request, asked));
-    RETURN_IF_ERROR(CheckNotOwnPorts(config_, asked.ports));
     return TakeSettings(request, space);
   };
   fleet_.admin().Update(request.name(), change, ThenShow(request.name(), answer));

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "server/spaces/own_ports.h"
 #include "server/zookeeper/settings.h"
 
 namespace quorate::server::spaces {
@@ -34,14 +35,10 @@ std::vector<ClientAddress> Ports::AddressesOf(const coord::SpacePort& port) cons
   const zookeeper::Settings* znodes = config_.zookeeper.get();
   const bool tls = port.wire == PortWire::kZooKeeper ? znodes != nullptr && znodes->access.listen_secure
                                                      : port.wire != PortWire::kDns && tls_ != nullptr;
-  const auto number = static_cast<std::uint16_t>(port.port);
   std::vector<ClientAddress> addresses;
-  for (const ClientAddress& own : config_.listen_etcd) {
-    if (!port.host.empty() || own.at.port == 0) continue;
-    if (own.at.host == "0.0.0.0" || own.at.host == "::") return {{{own.at.host, number}, tls}};
-    addresses.push_back({{own.at.host, number}, tls});
+  for (std::string& host : HostsOf(config_, port)) {
+    addresses.push_back({{std::move(host), static_cast<std::uint16_t>(port.port)}, tls});
   }
-  if (addresses.empty()) addresses.push_back({{port.host.empty() ? "127.0.0.1" : port.host, number}, tls});
   return addresses;
 }
 
