@@ -170,6 +170,13 @@ void H1ServerSession::TakeOutput(std::size_t bytes) {
   if (!context_.OverTotalOutput() && was_over) context_.feed();
 }
 
+void H1ServerSession::CountUnsent(std::size_t bytes) {
+  if (bytes == unsent_) return;
+  const bool was_over = context_.OverTotalOutput();
+  context_.metrics.bytes.unsent += bytes - std::exchange(unsent_, bytes);
+  if (!context_.OverTotalOutput() && was_over) context_.feed();
+}
+
 bool H1ServerSession::HasRoom(AnswerSize size) const {
   const bool over_total = context_.OverTotalOutput();
   const std::size_t cap = over_total ? kLargeAnswerBytes : context_.limits.connection_output_bytes;
@@ -218,6 +225,7 @@ bool H1ServerSession::WriteSome() {
       const std::size_t more = std::min(kWriteBytes, exchange_->queued_bytes());
       if (more == 0) {
         std::string().swap(output_);
+        CountUnsent(0);
         Disarm();
         return true;
       }
@@ -232,6 +240,7 @@ bool H1ServerSession::WriteSome() {
       return false;
     }
     if (output_sent_ < output_.size()) {
+      CountUnsent(output_.size());
       Expect(context_.limits.http1_idle_timeout_ns);
       flags_.write_armed = true;
       stream_->WaitWritable(shared_from_this());
@@ -310,6 +319,7 @@ void H1ServerSession::Close() {
   flags_.closed = true;
   Disarm();
   HoldBody(0);
+  CountUnsent(0);
   stream_->Close();
   if (exchange_ != nullptr) exchange_->Done();
   exchange_ = nullptr;

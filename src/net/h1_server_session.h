@@ -71,6 +71,7 @@ class H1ServerSession final : public StreamEvents,
   void WriteOn();
   // False when the socket is full or the connection closed.
   bool WriteSome();
+  void CountUnsent(std::size_t bytes);
   void Answered();
   void Expect(std::uint64_t within_ns) { context_.reactor.Arm(*this, Reactor::CoarseNowNs() + within_ns); }
   void Leave();
@@ -85,6 +86,7 @@ class H1ServerSession final : public StreamEvents,
   std::string input_;
   std::string output_;  // taken from the exchange, not by the socket
   std::size_t output_sent_ = 0;
+  std::size_t unsent_ = 0;         // of output_ while the socket is full, as counted in TransportBytes::unsent
   std::size_t body_bytes_ = 0;     // of parser_, as counted in ServerMetrics::unfinished_bytes
   std::uint64_t taken_at_ns_ = 0;  // when some output left last, or there was none
   struct {

@@ -169,6 +169,15 @@ TEST_F(HttpTest, AClientThatReadsNothingHoldsNoMoreThanTheCap) {
   EXPECT_EQ(server_.metrics().output_bytes, 0u);
 }
 
+TEST_F(HttpTest, WhatAFullSocketHasNotTakenCountsAsHeld) {
+  Client client(server_.port());
+  client.Write("POST /flood HTTP/1.1\r\nHost: a\r\n\r\n");
+  const auto unsent = [&] { return server_.listener().metrics().bytes.unsent; };
+  EXPECT_TRUE(server_.Eventually([&] { return unsent() > 0; }));
+  client.Close();
+  EXPECT_TRUE(server_.Eventually([&] { return unsent() == 0; }));
+}
+
 TEST_F(HttpTest, ALargeBodyThatIsAskedAboutIsAskedFor) {
   Client client(server_.port());
   client.Write(
@@ -187,12 +196,14 @@ TEST_F(HttpTest, AnAnswerWithoutRoomIsMadeWhenThereIs) {
   Client client(server.port());
   client.Write("POST /wait HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   ASSERT_TRUE(server.Eventually([&] { return pieces.waiting != nullptr; }));
+  HttpExchange* const exchange = server.Run([&] { return std::exchange(pieces.waiting, nullptr); });
+  // Room that is reserved stays taken, however much this kernel's sockets take, and when.
   Client other(server.port());
-  other.Write("POST /flood HTTP/1.1\r\nHost: a\r\n\r\n");
-  ASSERT_TRUE(server.Eventually([&] { return pieces.most_queued > 1000; }));
+  other.Write("POST /wait HTTP/1.1\r\nHost: a\r\n\r\n");
+  ASSERT_TRUE(server.Eventually([&] { return pieces.waiting != nullptr; }));
   bool made = false;
   server.Run([&] {
-    HttpExchange* exchange = pieces.waiting;
+    pieces.waiting->Reserve(1001);
     exchange->WhenRoom(AnswerSize::kLarge, [exchange, &made] {
       made = true;
       exchange->Respond({.body = "now"});
