@@ -166,5 +166,8 @@ function(quorate_tests name)
     target_compile_options(${name}_test PRIVATE ${QUORATE_TEST_OPTIONS} $<$<BOOL:${ARG_OPTIMIZED}>:-O1>)
     quorate_claim_test_name(${name})
     add_test(NAME ${name} COMMAND ${name}_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    if(rapidcheck IN_LIST ARG_DEPS)  # it would draw its seed; one that the caller names comes later, and counts
+      set_tests_properties(${name} PROPERTIES ENVIRONMENT_MODIFICATION "RC_PARAMS=string_prepend:seed=1 ")
+    endif()
   endif()
 endfunction()

@@ -7,8 +7,8 @@
 // Invariants:
 //  1. Deterministic: the same entries give the same tables, hash and outcomes on every member and in every life.
 //  2. Every operation passes Admission (coord/admission.h) first.
-//  3. A command is executed whole or refused whole; a refused one changes no table but time, its session's turn, and
-//  its claim on keys that a transaction holds.
+//  3. A command is executed whole or refused whole; a refused one changes no table but time, its session's turn, its
+//  claim on keys that a transaction holds, and, of an import into an empty tree, the built-in znodes.
 //  4. A revision is taken exactly when a command makes at least one record, one when it changes znodes, and one for
 //  each ticket and token of a lock.
 #pragma once

@@ -163,5 +163,16 @@ TEST(ZnodesTest, AnImportBringsCountersAndSessionsAndLiftsTheRevision) {
   EXPECT_FALSE(znodes.Apply(ImportZnodes{true, {}, {}, {}}).status.ok());
 }
 
+// Members of two builds must end with one hash, so the built-in znodes stay.
+TEST(ZnodesTest, ARefusedImportIntoAnEmptyTreeLeavesTheBuiltInZnodesAndNothingElse) {
+  Znodes refused(false), planted(false);
+  const auto node = [](const char* path) { return ImportedZnode{path, "x", false, {}, Lifetime::kPersistent, 0, {}}; };
+  EXPECT_FALSE(refused.Apply(ImportZnodes{true, {}, {node("/"), node("/a"), node("//a")}, {}}).status.ok());
+  EXPECT_TRUE(planted.Apply(SetZnodeConfig{"", 12345}).status.ok());
+  EXPECT_EQ(refused.tree().size(), 4u);
+  EXPECT_EQ(refused->StateHash(), planted->StateHash());
+  EXPECT_TRUE(refused.Apply(ImportZnodes{true, {}, {node("/a")}, {}}).status.ok());
+}
+
 }  // namespace
 }  // namespace quorate::coord
