@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "coord/command_testing.h"
+#include "coord/errors.h"
 #include "coord/machine_test_util.h"
 #include "coord/znode/tree.h"
 
@@ -93,9 +94,11 @@ TEST(DeterminismTest, AMachineThatWasAskedBeforeAChangeAnswersAfterItAsOneOpened
   }));
 }
 
+// But for what machine.h excepts: claims, which ParticipantTest has, and the built-in znodes, which ZnodesTest has.
 TEST(DeterminismTest, ARefusedCommandOfAnyKindLeavesTheStateHashAlone) {
   EXPECT_TRUE(rc::check([] {
     MachineHarness m;
+    bool claims = false;  // who was turned away has staked one, and gives it up when it is let in
     for (int step = *rc::gen::inRange(1, 80); step > 0; --step) {
       const std::uint64_t before = m->StateHash();
       const Revision revision = m->revision();
@@ -103,9 +106,11 @@ TEST(DeterminismTest, ARefusedCommandOfAnyKindLeavesTheStateHashAlone) {
       const bool plants = std::holds_alternative<ImportZnodes>(body) && m->znodes().tree().size() == 0;
       const CommandOutcome outcome = m.Apply(body);
       if (outcome.status.ok()) continue;
-      if (!plants) RC_ASSERT(m->StateHash() == before);  // ZnodesTest has that case
+      const bool turned_away = ReasonOf(outcome.status) == Reason::kHeld;
+      claims |= turned_away;
       RC_ASSERT(m->revision() == revision);
-      RC_ASSERT(std::holds_alternative<std::monostate>(outcome.body));
+      if (!claims && !plants) RC_ASSERT(m->StateHash() == before);
+      if (!turned_away) RC_ASSERT(std::holds_alternative<std::monostate>(outcome.body));
     }
   }));
 }
