@@ -203,7 +203,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     peers_.LinkDown(peer, env_.clock.MonotonicNs());
     driver_.SetLink(peer, LinkId());
     sleep_.OnLinkChanged(peer);
-    proposals_.FailSentTo(peer, Fate::kLeaderLost);
+    if (!AwaitsFormerLeader()) proposals_.FailSentTo(peer, Fate::kLeaderLost);
     driver_.Step(consensus::LinkDown{peer, link});
     if (snapshots_ != nullptr) snapshots_->OnLinkDown(peer);
   }
@@ -234,6 +234,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     bool refused = false;  // a proposal was: the next tick tries again, not the next message
     bool warned = false;   // of a command that is not understood
     HeldProposals forwarded;
+    std::uint64_t leader_silent_ticks = 0;
+    std::uint64_t grace_ends_ns = 0;  // for what was sent to a former leader; 0 once the next one is sent anything
   };
 
   void OnMessage(ReplicaId peer, LinkId link, CoreMessage message) {
@@ -243,6 +245,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       return;
     }
     sleep_.OnHeard(peer);
+    if (peer == leadership_.leader) dispatch_.leader_silent_ticks = 0;
     driver_.Step(consensus::Receive{peer, link, std::move(message.payload)});
   }
   void OnMessage(ReplicaId peer, LinkId, const ForwardedProposal& message) {
@@ -329,10 +332,13 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
   void OnLeadership(const consensus::Leadership& leadership) override {
     const bool other_term = leadership.ballot != leadership_.ballot || leadership.leader != leadership_.leader;
+    const bool graceful = AwaitsFormerLeader() || IsLeaderWell();
     leadership_ = leadership;
     if (snapshots_ != nullptr) snapshots_->OnLeadership(leadership);
     if (!other_term) return;
-    proposals_.FailAllSent(Fate::kLeaderLost);
+    dispatch_.grace_ends_ns = env_.clock.MonotonicNs() + options_.core.election_ticks * options_.tick_ns;
+    dispatch_.leader_silent_ticks = 0;
+    if (!graceful) proposals_.FailAllSent(Fate::kLeaderLost);
     dispatch_.refused = false;
     if (transfer_ && leadership.leader && *leadership.leader != options_.core.self) {
       EndTransfer(*leadership.leader == transfer_->to ? Fate::kApplied : Fate::kLeaderLost);
@@ -424,10 +430,20 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     }
   }
 
+  // A leader that goes while it is well has handed over: each proposal that it was sent is in its successor's log, or
+  // is being refused. So they get an election's time to be met, and later ones stay behind them. Those of a leader that
+  // fell silent are given up at once, for their clients have waited as long already.
+  bool IsLeaderWell() const {
+    if (leadership_.role == consensus::Role::kLeader) return transfer_.has_value();
+    return leadership_.leader && 2 * dispatch_.leader_silent_ticks <= options_.core.election_ticks;
+  }
+  bool AwaitsFormerLeader() const { return dispatch_.grace_ends_ns != 0 && proposals_.has_sent(); }
+
   // Sends what waits to whoever leads now; leaves it waiting when nobody does.
   void Dispatch() {
     DispatchForwarded();
-    if (!proposals_.has_waiting()) return;
+    if (!proposals_.has_waiting() || AwaitsFormerLeader()) return;
+    dispatch_.grace_ends_ns = 0;
     if (!leadership_.leader || !leadership_.established || dispatch_.refused || IsHeld()) return;
     const ReplicaId leader = *leadership_.leader;
     if (!Leads() && !driver_.linked(leader)) return;
@@ -600,6 +616,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   // A pump is on its way.
   void Tick(std::uint64_t ticks) {
     ticks_unswept_ += ticks;
+    dispatch_.leader_silent_ticks += ticks;
     for (; ticks > 0; --ticks) driver_.StepInPump(consensus::Tick{});
   }
   void OnRing(std::uint64_t ticks) {
@@ -612,6 +629,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
 
   void Sweep(std::uint64_t now) {
+    if (AwaitsFormerLeader() && dispatch_.grace_ends_ns <= now) proposals_.FailAllSent(Fate::kLeaderLost);
     proposals_.Expire(now);
     dispatch_.forwarded.Expire(now, options_.request_timeout_ns);
     reads_.Expire(now, leadership_.leader.has_value());

@@ -72,13 +72,14 @@ class Network {
   }
   void Send(ReplicaId from, ReplicaId to, Bytes frame) {
     const auto it = links_.find({std::min(from, to), std::max(from, to)});
-    if (it == links_.end()) return;
+    if (it == links_.end() || deaf == std::pair(from, to)) return;
     executor_.After(500'000, [this, from, to, link = it->second, frame = std::move(frame)] {
       const auto now = links_.find({std::min(from, to), std::max(from, to)});
       if (now == links_.end() || now->second != link) return;
       members_[to].listener->OnFrame(from, link, frame);
     });
   }
+  std::pair<ReplicaId, ReplicaId> deaf;  // from, to: frames are lost, and the link stays
 
  private:
   struct Attached {
@@ -530,6 +531,56 @@ TEST_F(GroupTest, ATransferIsAnsweredWhenTheOtherLeads) {
   leader.group().TransferLeadership(leader.id(), 0, [&fate](Fate f) { fate = f; });
   RunUntil([&fate] { return fate.has_value(); });
   EXPECT_EQ(*fate, Fate::kNoLeader);
+}
+
+TEST_F(GroupTest, ThroughATransferEachMembersProposalsAreExecutedOnceAndInOrder) {
+  Begin(3);
+  std::map<Member*, std::vector<LogIndex>> executed;
+  std::size_t open = 0;
+  for (std::size_t number = 0; number < 300; ++number, Step()) {
+    if (number % 60 == 30) Leader()->group().TransferLeadership(*Leader()->group().Successor(), 0, [](Fate) {});
+    for (auto& member : members_) {
+      executed[member.get()].emplace_back();
+      ++open;
+      member->group().Propose("put " + std::to_string(answered_++), 0,
+                              [&, number, at = member.get()](const ProposeResult& result) {
+                                EXPECT_EQ(result.fate, Fate::kApplied);
+                                executed[at][number] = result.index;
+                                --open;
+                              });
+    }
+  }
+  RunUntil([&] { return open == 0; });
+  for (const auto& [member, indexes] : executed) EXPECT_TRUE(std::ranges::is_sorted(indexes));
+  ExpectAllEqual();
+  EXPECT_EQ(Of(1).machine.state.size(), answered_);
+}
+
+TEST_F(GroupTest, WhatAFormerLeaderNeitherPassedOnNorRefusedIsGivenUpAndHoldsNobodyUpForLong) {
+  Begin(3);
+  Fill(2);
+  Member& leader = *Leader();
+  Member& proposer = Follower();
+  network_.deaf = {proposer.id(), leader.id()};
+  leader.group().TransferLeadership(ReplicaId(6 - leader.id().value - proposer.id().value), 0, [](Fate) {});
+  std::optional<Fate> lost;
+  proposer.group().Propose("put lost", 0, [&lost](const ProposeResult& result) { lost = result.fate; });
+  RunUntil([&] { return !leader.leads() && Leader() != nullptr; });
+  EXPECT_EQ(Put(proposer, "put later"), Fate::kApplied);
+  EXPECT_EQ(lost, Fate::kLeaderLost);
+}
+
+TEST_F(GroupTest, WhatASilentLeaderWasSentIsGivenUpAsSoonAsItIsLeft) {
+  Begin(3);
+  Fill(2);
+  const ReplicaId leader = Leader()->id();
+  Member& proposer = Follower();
+  network_.deaf = {leader, proposer.id()};
+  std::optional<Fate> fate;
+  proposer.group().Propose("put", 0, [&fate](const ProposeResult& result) { fate = result.fate; });
+  network_.Cut(leader, ReplicaId(6 - leader.value - proposer.id().value));
+  RunUntil([&] { return proposer.group().leadership().leader != leader; });
+  EXPECT_EQ(fate, Fate::kLeaderLost);
 }
 
 TEST_F(GroupTest, ATransferHasFailedWhenAThirdMemberLeads) {

@@ -12,12 +12,14 @@ bool Proposals::Admit(WaitingProposal& proposal) {
   proposal.bytes = proposal.command.size();
   if (bytes_ + proposal.bytes > bytes_max_) return false;
   bytes_ += proposal.bytes;
+  proposal.turn = ++admitted_;
   waiting_.push_back(std::move(proposal));
   return true;
 }
 
 std::optional<WaitingProposal> Proposals::NextWaiting() {
   if (waiting_.empty()) return std::nullopt;
+  if (std::exchange(out_of_turn_, false)) std::ranges::sort(waiting_, {}, &WaitingProposal::turn);
   std::optional<WaitingProposal> next(std::move(waiting_.front()));
   waiting_.pop_front();
   return next;
@@ -60,6 +62,7 @@ void Proposals::Refused(ProposalId id) {
   const auto it = sent_.find(id.value);
   if (it == sent_.end()) return;
   waiting_.push_back(std::move(it->second.proposal));
+  out_of_turn_ = true;
   sent_.erase(it);
 }
 

@@ -9,6 +9,7 @@
 //  2. Every dispatch takes a fresh ProposalId, so a receiver may drop what is not above the last it saw from an origin:
 //  a repeat.
 //  3. Several are answered in the order of their ids: the simulator replays it.
+//  4. Those that wait leave in the order in which they were admitted, also after a refusal.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -34,6 +35,7 @@ struct WaitingProposal {
   std::function<void(ProposeResult)> done;
   std::unique_ptr<const consensus::Membership> members = nullptr;  // a change of members, instead of a command
   std::size_t bytes = 0;                                           // as admitted: a stamp may lengthen it
+  std::uint64_t turn = 0;                                          // of its admission
 };
 
 class Proposals {
@@ -66,6 +68,7 @@ class Proposals {
   std::uint64_t bytes() const { return bytes_; }
   std::uint64_t failures() const { return failures_; }
   bool has_waiting() const { return !waiting_.empty(); }
+  bool has_sent() const { return !sent_.empty(); }
 
  private:
   struct Sent {
@@ -80,6 +83,8 @@ class Proposals {
   const std::uint64_t bytes_max_;
   std::uint64_t bytes_ = 0;
   std::uint64_t failures_ = 0;
+  std::uint64_t admitted_ = 0;
+  bool out_of_turn_ = false;  // some of waiting_ are
   ProposalId last_id_;
   std::deque<WaitingProposal> waiting_;
   absl::flat_hash_map<std::uint64_t, Sent> sent_;  // by the id's value

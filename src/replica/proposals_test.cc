@@ -40,6 +40,17 @@ TEST_F(ProposalsTest, ARefusedOneIsSentAgainUnderAFreshId) {
   EXPECT_EQ(proposals_.bytes(), 0u);
 }
 
+TEST_F(ProposalsTest, RefusedOnesGoAgainBeforeThoseThatCameLater) {
+  for (const char* command : {"a", "b", "c"}) {
+    WaitingProposal proposal = Make(command);
+    ASSERT_TRUE(proposals_.Admit(proposal));
+  }
+  const ProposalId a = Send(ReplicaId(1)), b = Send(ReplicaId(1));
+  proposals_.Refused(b);
+  proposals_.Refused(a);
+  for (const char* command : {"a", "b", "c"}) EXPECT_EQ(proposals_.NextWaiting()->command, command);
+}
+
 TEST_F(ProposalsTest, ALostLeaderFailsWhatWasSentToItAndNothingElse) {
   for (const char* command : {"a", "b", "c"}) {
     WaitingProposal proposal = Make(command);
