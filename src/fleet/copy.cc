@@ -115,10 +115,14 @@ void Copy::OnSilent(ReplicaId node) {
   if (coord::SeatOf(leader) == coord::SeatOf(node) || !HearsAMajority()) group.Wake();
 }
 
-bool Copy::serves() const {
+bool Copy::votes() const {
   const consensus::Membership& members = host_->group().membership();
   if (members.voters.empty()) return std::ranges::binary_search(spec_.voters, spec_.self);  // before its first turn
   return consensus::IsVoter(members, spec_.self);
+}
+
+bool Copy::serves() const {
+  return votes() && !host_->group().installing();
 }
 
 bool Copy::leads() const {
@@ -194,7 +198,7 @@ Copy::Figures Copy::Look() const {
   return {{.group = spec_.group,
            .copy = spec_.self,
            .leads = leads(),
-           .votes = serves(),
+           .votes = votes(),
            .asleep = status.asleep,
            .alarmed = !machine.alarms().empty(),
            .term = status.leadership.ballot.number,

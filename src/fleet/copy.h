@@ -43,8 +43,8 @@ class Copy {
   CopyLinks& links() { return links_; }
   std::int64_t quota_bytes() const { return quota_bytes_; }
 
-  // It votes, as far as it knows: it is no newcomer that is still being taught.
-  bool serves() const;
+  bool votes() const;   // as far as it knows: it is no newcomer that is still being taught
+  bool serves() const;  // and it is not loading a snapshot
   bool leads() const;
   // For clients: the cluster is the group, and members are named by their nodes.
   coord::ClusterView view() const;

@@ -98,7 +98,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     Admit(std::move(change));
   }
   void ReadBarrier(std::uint64_t deadline_ns, std::function<void(Fate)> done) override {
-    if (driver_.installer().installing()) {
+    if (installing()) {
       env_.executor.Post([done = std::move(done)] { done(Fate::kNotReady); });
       return;
     }
@@ -147,7 +147,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     status.applied = env_.machine.applied();
     status.proposals_pending = proposals_.size();
     status.proposals_failed = proposals_.failures();
-    status.installing = driver_.installer().installing();
+    status.installing = installing();
     status.apply_queue_entries = driver_.queue().entries();
     status.apply_queue_bytes = driver_.queue().bytes();
     status.log_first = release_.start().Next();
@@ -165,6 +165,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   const consensus::Leadership& leadership() const override { return leadership_; }
   LogIndex decided() const override { return driver_.decided(); }
   bool asleep() const override { return sleep_.asleep(); }
+  bool installing() const override { return driver_.installer().installing(); }
   const consensus::Membership& membership() const override { return standing_.in_force; }
   std::map<ReplicaId, PeerProgress> progress() const override {
     return peers_.Progress(driver_.core(), options_.core.self, env_.clock.MonotonicNs());
@@ -373,7 +374,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (applied != applied_seen_ && options_.on_applied) options_.on_applied();
     applied_seen_ = applied;
     for (Executed& one : std::exchange(answers_, {})) one.done(std::move(one.result));
-    if (driver_.installer().installing()) {
+    if (installing()) {
       reads_.FailAll(Fate::kNotReady);
     } else {
       reads_.ServeUpTo(applied);
@@ -532,14 +533,14 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
 
   std::optional<consensus::SnapshotMeta> MetaNow() const override {
-    if (driver_.installer().installing() || MayBeginInstalling()) return std::nullopt;
+    if (installing() || MayBeginInstalling()) return std::nullopt;
     return driver_.core().MetaAt(env_.machine.applied());
   }
   bool LogFollows(LogIndex last) const override { return last >= release_.start(); }
   std::string WhyNot(LogIndex last, bool wanted) const override {
     const LogIndex need = driver_.installer().wanted();
     if (need) return last >= need ? "" : "the log begins later";
-    if (driver_.installer().installing()) return "another one is being installed";
+    if (installing()) return "another one is being installed";
     return wanted || last <= driver_.decided() ? "it is not needed any more" : "";
   }
   void SendFrame(ReplicaId to, Bytes payload) override { Send(to, SnapshotFrame{std::move(payload)}); }
@@ -566,9 +567,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     }
     return slowest;
   }
-  bool MayRelease() const {
-    return snapshots_ != nullptr && !driver_.installer().installing() && !MayBeginInstalling();
-  }
+  bool MayRelease() const { return snapshots_ != nullptr && !installing() && !MayBeginInstalling(); }
 
   void ReleaseLog() {
     if (!MayRelease()) return;
@@ -600,8 +599,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
 
   bool IsIdle() const override {
-    return proposals_.size() == 0 && reads_.size() == 0 && dispatch_.forwarded.empty() && !transfer_ &&
-           !driver_.installer().installing() && (!options_.may_sleep || options_.may_sleep());
+    return proposals_.size() == 0 && reads_.size() == 0 && dispatch_.forwarded.empty() && !transfer_ && !installing() &&
+           (!options_.may_sleep || options_.may_sleep());
   }
 
   void OnSleep(bool asleep) override {

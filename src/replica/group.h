@@ -151,6 +151,7 @@ class Group : public env::TransportListener {
   virtual const consensus::Leadership& leadership() const = 0;
   virtual LogIndex decided() const = 0;
   virtual bool asleep() const = 0;
+  virtual bool installing() const = 0;
   virtual const consensus::Membership& membership() const = 0;     // in force: as of the newest entry in the log
   virtual std::map<ReplicaId, PeerProgress> progress() const = 0;  // of the others; empty unless this member leads
   // The voter that a leader had best hand over to: live, and the furthest. Empty unless this member leads.

@@ -24,6 +24,7 @@ class IdleGroup : public Group {
   const consensus::Leadership& leadership() const override { return now.leadership; }
   LogIndex decided() const override { return now.commit; }
   bool asleep() const override { return now.asleep; }
+  bool installing() const override { return now.installing; }
   const consensus::Membership& membership() const override { return members; }
   std::map<ReplicaId, PeerProgress> progress() const override { return peers; }
   std::optional<ReplicaId> Successor() const override { return successor; }

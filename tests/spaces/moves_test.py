@@ -64,6 +64,43 @@ def the_only_copy_of_megabytes_goes_away_and_comes_back():
         assert fleet.get("a", "large0", fleet.members[2]) == "v" * 500_000
 
 
+@contextlib.contextmanager
+def without_a_failure(fleet, name):
+    """Each node is written to and read from as fast as it answers."""
+    failures, stop = [], threading.Event()
+
+    def ask(node, path):
+        while not stop.is_set():
+            try:
+                fleet.call(path, {"key": b64(node.name)}, name, node)
+            except (OSError, CommandFailed) as error:
+                failures.append(f"{path} in {name} at {node.name}: {error}")
+    clients = [threading.Thread(target=ask, args=each) for each in itertools.product(fleet.members, ("kv/put", "kv/range"))]
+    for client in clients:
+        client.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        for client in clients:
+            client.join()
+    assert not failures, failures[:5]
+
+
+def no_request_fails_while_leaders_and_copies_move():
+    """A newcomer has megabytes to load. Elections are slow, so that a busy machine causes none."""
+    with Fleet(4, flags=("--election-timeout", "2000", "--log-keep", "1MiB")) as fleet:
+        for name in create_mixed(fleet, 3):
+            for number in range(40):
+                fleet.put(name, f"large{number}", "v" * 500_000)
+            has = fleet.nodes_of(name)
+            newcomer = next(node for node in fleet.members if node.name not in has)
+            with without_a_failure(fleet, name):
+                for node in has:
+                    fleet.quorate("space", "move", name, "--leader", "--to", node)
+                fleet.quorate("space", "move", name, "--from", has[-1], "--to", newcomer.name)
+
+
 def a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first():
     with Fleet(3) as fleet:
         with written_to(fleet, create_mixed(fleet, 12)):
@@ -141,4 +178,4 @@ def catching_up_is_no_load():
 
 run([the_only_copy_of_megabytes_goes_away_and_comes_back, a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first,
      a_dead_nodes_copies_are_made_in_its_zone, a_lost_node_holds_no_command_up, a_balance_passes_over_what_is_deleted_meanwhile,
-     catching_up_is_no_load])
+     catching_up_is_no_load, no_request_fails_while_leaders_and_copies_move])

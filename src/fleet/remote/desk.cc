@@ -173,7 +173,7 @@ void Desk::OnCall(const Call& call, Say say, Wire& in) {
 Done Desk::Then(const Call& call, std::function<void()> then) {
   return [this, call, then = std::move(then)](const Status& status) {
     if (*call.desk == nullptr) return;
-    if (copy_ == nullptr) return call.NotHere();
+    if (!serves()) return call.NotHere();
     status.ok() ? then() : call.Answer(status);
   };
 }
@@ -270,7 +270,7 @@ bool Desk::ProposeNext() {
                       if (*call.desk == nullptr) return;
                       EndTurn(bytes);
                       if (outcome.ok()) return call.Answer({}, Encode(kFits, *outcome));
-                      if (copy_ == nullptr && !coord::MayHaveHappened(outcome.status())) return call.NotHere();
+                      if (!serves() && !coord::MayHaveHappened(outcome.status())) return call.NotHere();
                       call.Answer(outcome.status());
                     });
   return true;

@@ -132,7 +132,7 @@ void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) 
   copy->host().backend().ReadBarrier(context, [this, self = self_, context, done = std::move(done)](Status passed) {
     if (*self == nullptr) return;
     asked_.Give(kRequestBytes);
-    if (!passed.ok() && desk_.copy() == nullptr) return Ask(Say::kBarrier, context, {}, done);
+    if (!passed.ok() && !desk_.serves()) return Ask(Say::kBarrier, context, {}, done);
     SeeFormerCopy();
     done(std::move(passed));
   });

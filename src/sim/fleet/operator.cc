@@ -32,7 +32,7 @@ bool Operator::IsLost(const SpaceMonitors::Watched& space) const {
   std::vector<consensus::Membership> views{space.monitor->members()};
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
     const fleet::Copy* copy = member->running() ? member->spaces().fleet().copies().Find(space.row.group) : nullptr;
-    if (copy != nullptr && copy->serves()) views.push_back(copy->HostOfAHaltedNode().group().membership());
+    if (copy != nullptr && copy->votes()) views.push_back(copy->HostOfAHaltedNode().group().membership());
   }
   return std::ranges::any_of(views, [&](const auto& view) { return lost(view.voters) || lost(view.outgoing); });
 }

@@ -156,7 +156,7 @@ bool Tenants::SleepersElect() {
   const auto unled = [&](const Watched& space) {
     std::vector<fleet::Copy*> others = CopiesOf(space.row.group, cluster_);
     std::erase_if(others, [&](const fleet::Copy* copy) {
-      return coord::CopyOn(silent.id(), {copy->spec().self}) || !copy->serves();
+      return coord::CopyOn(silent.id(), {copy->spec().self}) || !copy->votes();
     });
     const bool can = 2 * others.size() > space.monitor->members().voters.size();
     return !can || std::ranges::any_of(others, &fleet::Copy::leads) ? "" : "nobody notices that its leader is silent";
