@@ -99,6 +99,13 @@ def no_request_fails_while_leaders_and_copies_move():
                 for node in has:
                     fleet.quorate("space", "move", name, "--leader", "--to", node)
                 fleet.quorate("space", "move", name, "--from", has[-1], "--to", newcomer.name)
+        fleet.create("alone", "--copies", 1)
+        for node in fleet.members:
+            fleet.put("alone", "known", "here", node)
+        with without_a_failure(fleet, "alone"):
+            for node in fleet.members:
+                if fleet.nodes_of("alone") != [node.name]:
+                    fleet.quorate("space", "move", "alone", "--from", fleet.nodes_of("alone")[0], "--to", node.name)
 
 
 def a_new_node_gets_its_share_and_one_that_leaves_is_emptied_first():

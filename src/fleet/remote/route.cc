@@ -111,8 +111,16 @@ void Route::Shun(ReplicaId node) {
   Look();
 }
 
+// A newcomer is asked again and again: the copy that it replaces must be left before it loses its vote, or it would
+// never hear what became of the writes that it has passed on.
+void Route::OnRefused(ReplicaId node) {
+  if (node_ && node == entering_) expected_ = node;
+  Shun(node);
+}
+
 void Route::Tick() {
   if (courier_.strand().lent()) return;
+  shunned_.erase(std::exchange(expected_, {}));
   if (!node_ && ticks_leaderless_ > 1) view_.leader = {};  // not while it only goes from one copy to the next
   if (++ticks_ % kPatienceTicks == 0 || (!node_ && !entering_)) shunned_.clear();
   if (entering_ && ++ticks_entering_ > kPatienceTicks) Shun(entering_);

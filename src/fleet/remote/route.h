@@ -37,6 +37,7 @@ class Route {
   void See(ReplicaId from, const coord::ClusterView& view);
   void OnView(ReplicaId from, const coord::ClusterView& view);
   void Shun(ReplicaId node);  // for a while: it has refused, or does not answer
+  void OnRefused(ReplicaId node);
   void Leave();
 
  private:
@@ -51,6 +52,7 @@ class Route {
   const std::function<void()> changed_;
   ReplicaId node_, entering_;
   std::set<ReplicaId> shunned_;
+  ReplicaId expected_;  // one of them, until the next tick only
   coord::ClusterView view_;  // as node_ said last
   LogIndex seen_;
   Revision seen_revision_ = 0;

@@ -263,7 +263,7 @@ void SpaceBackend::OnMessage(ReplicaId node, const Bytes& message) {
     if (node == route_.node()) watches_.OnMessage(say, id, in, message.size());
     return;
   }
-  if (say == Say::kNotHere) route_.Shun(node);
+  if (say == Say::kNotHere) route_.OnRefused(node);
   if (coord::ClusterView view; (say == Say::kView || say == Say::kAnswer) && in.Get(&view)) {
     say == Say::kView ? route_.OnView(node, view) : route_.See(node, view);
     Publish();
