@@ -110,6 +110,7 @@ def a_taken_port_is_tried_again_and_goes_with_its_space():
     with socket.create_server((n2.host, port)):
         fleet.create("brief", "--on", "n1", "--listen", f":{port}")
         wait_for("the report", lambda: "space brief: cannot listen" in str(Tenant(n2.etcd).call("Maintenance/Status").errors))
+        wait_for("the doctor", lambda: "n2 cannot open a port of spaces: space brief" in fleet.quorate("doctor", at=n1, check=False).stdout)
         assert f"http://{n2.host}:{port}" not in urls_of(Tenant(n1.etcd, "brief"))
     wait_for("the port", lambda: listens(n2.host, port))
     Tenant(f"{n2.host}:{port}").put(b"k")

@@ -124,6 +124,18 @@ void CheckDescriptors(const Vitals& member, Findings* out) {
   out->push_back(std::move(found));
 }
 
+void CheckPorts(const Vitals& member, Findings* out) {
+  if (member.ports_failing <= 0) return;
+  const std::string ports = member.ports_failing == 1 ? "a port" : Say(member.ports_failing, " ports");
+  out->push_back({Severity::kWarning,
+                  Check::kSpaces,
+                  member.name,
+                  Say(member.name, " cannot open ", ports,
+                      " of spaces: ", member.port_trouble.empty() ? "its log says why" : member.port_trouble),
+                  {{"See on its machine what has the port", "ss -lntup"},
+                   {"Or give the space another", "quorate space update --help"}}});
+}
+
 }  // namespace
 
 void CheckMember(const Vitals& member, Findings* out) {
@@ -131,6 +143,7 @@ void CheckMember(const Vitals& member, Findings* out) {
   CheckPace(member, out);
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);
   CheckDescriptors(member, out);
+  CheckPorts(member, out);
   if (member.set_aside.empty()) return;
   out->push_back({Severity::kNote,
                   Check::kReplaced,

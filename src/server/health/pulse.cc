@@ -184,6 +184,9 @@ Vitals Pulse::Own() const {
   for (const Reactors::Thread& thread : sources_.reactors.threads()) own.connections += thread.counted.connections_open;
   own.connections_max = sources_.connections_max;
   own.spaces = std::ssize(sources_.backend.machine().spaces().all());
+  const std::vector<std::string> ports = sources_.port_troubles();
+  own.ports_failing = std::ssize(ports);
+  if (!ports.empty()) own.port_trouble = ports.front();
   return own;
 }
 

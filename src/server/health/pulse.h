@@ -43,6 +43,7 @@ class Pulse {
     RecoveryReport& recovery;
     std::size_t connections_max = 0;
     std::function<bool()> disk_full;
+    std::function<std::vector<std::string>()> port_troubles;
   };
 
   explicit Pulse(Sources sources);

@@ -82,6 +82,8 @@ void EachField(Of<Vitals> auto& of, auto visit) {
   visit("connections", of.connections);
   visit("connections_max", of.connections_max);
   visit("spaces", of.spaces);
+  visit("ports_failing", of.ports_failing);
+  visit("port_trouble", of.port_trouble);
   visit("certificates", of.certificates);
 }
 
@@ -159,6 +161,7 @@ std::optional<std::vector<Vitals>> DecodeVitals(std::string_view text) {
 
 void WithholdPlaces(Vitals* vitals) {
   vitals->data_dir.clear();
+  vitals->port_trouble.clear();
   for (Seat& seat : vitals->seats) seat.peer_url = seat.client_url = seat.trouble = "";
   for (Certificate& certificate : vitals->certificates) {
     certificate.file.clear();

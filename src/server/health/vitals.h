@@ -87,7 +87,9 @@ struct Vitals {
   std::int64_t open_files_max = 0;
   std::int64_t connections = 0;
   std::int64_t connections_max = 0;
-  std::int64_t spaces = 0;  // of the fleet
+  std::int64_t spaces = 0;         // of the fleet
+  std::int64_t ports_failing = 0;  // of spaces
+  std::string port_trouble;        // of the first of them
   std::vector<Certificate> certificates;
 
   const Seat* SeatOf(ReplicaId member) const;  // null: none

@@ -182,7 +182,7 @@ void Serving::TakePulse() {
   pulse_.emplace(health::Pulse::Sources{config_, member_->host.group(), member_->host.backend(), member_->transport,
                                         member_->node.transport, member_->memory, member_->node.disk, clock_,
                                         *reactors_, meter_, *recovery_, descriptors_.client_connections,
-                                        member_->out_of_room});
+                                        member_->out_of_room, [this] { return Troubles(); }});
   fronts_.admin.ServeVitals([this] { return health::EncodeVitals(pulse_->All()); });
   fronts_.etcd.ServeVitals([this] { return health::EncodeVitals(pulse_->AllForAnybody()); });
 }
