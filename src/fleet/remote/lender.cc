@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/probe.h"
 #include "fleet/txn/resolver.h"
 
 namespace quorate::fleet::remote {
@@ -81,7 +82,10 @@ void Lender::Follow(GroupId group, Loan& loan) {
     OnReturned(group, loan);
   }
   // A reactor that is held up for a whole tick, by a storm of handshakes say, would soon cost its spaces their leaders.
-  if (loan.visited) return space.strand().Recall();
+  if (loan.visited) {
+    QUORATE_PROBE(fleet_recalled_from_a_reactor_that_is_held_up);
+    return space.strand().Recall();
+  }
   if (loan.lent_to != 0) return Visit(group, loan);
   if (space.strand().TakeWasKept()) loan.rest_ticks = commons_.site.options.lending.rest_ticks;
   if (loan.rest_ticks > 0) {

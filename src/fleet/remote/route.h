@@ -52,7 +52,7 @@ class Route {
   const std::function<void()> changed_;
   ReplicaId node_, entering_;
   std::set<ReplicaId> shunned_;
-  ReplicaId expected_;  // one of them, until the next tick only
+  ReplicaId expected_;       // one of them, until the next tick only
   coord::ClusterView view_;  // as node_ said last
   LogIndex seen_;
   Revision seen_revision_ = 0;
