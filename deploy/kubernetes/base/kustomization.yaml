@@ -13,7 +13,7 @@ replicas:
 images:
   - name: quorate
     newName: quorate  # where you have pushed it
-    newTag: 0.6.0
+    newTag: 0.6.1
 configMapGenerator:
   - name: quorate-settings  # variables of docs/configure.md; a change restarts the pods in turn
     literals:
