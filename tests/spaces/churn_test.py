@@ -241,10 +241,14 @@ class Churn:
 
     def compare_copies(self, name=None):
         """The hash is of what is on the disk, where reads are mostly answered from memory."""
-        name = name or self.some_space().name
-        revision = self.state_of(name).header.revision
-        hashes = {node.name: wait_for(f"the hash of {name}", lambda: Tenant(node.etcd, name).call("Maintenance/HashKV", revision=revision))
-                  for node in self.fleet.members}
+        history = self.living[name] if name else self.some_space()
+        revision = self.state_of(history.name).header.revision
+
+        def hash_at(node):
+            answer = Tenant(node.etcd, history.name).call("Maintenance/HashKV", revision=revision)
+            assert answer.header.cluster_id in {history.id, *self.former_ids(history)}, f"{history}: {answer}"
+            return answer.header.cluster_id == history.id and answer
+        hashes = {node.name: wait_for(f"the hash of {history}", lambda: hash_at(node)) for node in self.fleet.members}
         assert len({(one.hash, one.compact_revision) for one in hashes.values()}) == len({one.compact_revision for one in hashes.values()}), hashes
 
     def settle(self, only=None):
