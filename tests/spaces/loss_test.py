@@ -2,9 +2,10 @@
 """What becomes of spaces when copies, nodes or a keyspace are lost."""
 import json
 import signal
+import subprocess
 
 from backup_test import BUMP, names, offline, refused
-from fleet import Fleet, run, wait_for
+from fleet import QUORATE, Fleet, run, wait_for
 
 PROTOCOLS = ("raft", "paxos", "zab")
 
@@ -101,6 +102,29 @@ def a_restore_whose_node_is_lost_frees_its_name():
         wait_for("the doctor to miss a copy", lambda: "space a: fewer copies" in fleet.quorate("doctor", check=False).stdout)
 
 
+def a_restore_that_is_given_up_after_its_last_byte_says_so():
+    """A node that stands still holds the last step up for a second. A kill that misses this time ends the restore otherwise."""
+    with Fleet(3, flags=("--election-timeout", "2000")) as fleet:
+        file, endpoints = fleet.directory / "a.snap", ",".join(node.etcd for node in fleet.members)
+        fleet.create("a")
+        fleet.quorate("space", "save", "a", file)
+        fleet.quorate("space", "nodes", "--replace-after", "1s")
+        lost, leader = fleet.members[0], fleet.call("maintenance/status")["leader"]
+        still = next(node for node in fleet.members[1:] if fleet.call("maintenance/status", at=node)["header"]["member_id"] != leader)
+        still.process.send_signal(signal.SIGSTOP)
+        with subprocess.Popen([QUORATE, "space", "restore", "b", file, "--copies", "1", "--endpoints", endpoints],
+                              stderr=subprocess.PIPE, text=True) as restore:
+            wait_for("its copy", lambda: restore.poll() is not None or 'space="b"' in fleet.metrics(lost))
+            lost.kill()
+            still.process.send_signal(signal.SIGCONT)
+            wait_for("its fate", lambda: all(space["state"] != "restoring" for space in fleet.spaces()))
+            lost.start()
+            said = restore.communicate()[1]
+        print("   ", said.strip())
+        assert "does not serve yet" not in said
+
+
 if __name__ == "__main__":
     run([a_space_goes_on_from_the_log_of_its_last_copy, a_recovered_cluster_keeps_the_spaces_of_its_survivor_and_names_the_others,
-         after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_broken, a_restore_whose_node_is_lost_frees_its_name])
+         after_a_damaged_keyspace_copies_are_built_anew_and_a_lone_one_is_called_broken, a_restore_whose_node_is_lost_frees_its_name,
+         a_restore_that_is_given_up_after_its_last_byte_says_so])

@@ -23,6 +23,13 @@ Status AskBackups(client::EtcdClient& client, const char* method, const google::
                        client::EtcdClient::Effect::kWrite);
 }
 
+// Under whatever name, and by the word of the cluster's majority.
+bool IsGone(SpacesClient& spaces, std::uint64_t id) {
+  v1::ListSpacesResponse list;
+  return spaces.Read("List", v1::ListSpacesRequest(), &list).ok() &&
+         std::ranges::none_of(list.spaces(), [id](const v1::SpaceInfo& space) { return space.id() == id; });
+}
+
 Result<v1::SpaceInfo> AwaitCopies(SpacesClient& spaces, const std::string& name, std::uint64_t id) {
   using std::chrono::steady_clock;
   constexpr std::chrono::seconds kToServe(120), kToGrow(30);
@@ -36,6 +43,9 @@ Result<v1::SpaceInfo> AwaitCopies(SpacesClient& spaces, const std::string& name,
       const Result<v1::ListSpacesResponse> fleet = spaces.List();
       const auto up = [](const auto& node) { return node.state() == "up"; };
       if (fleet.ok() && std::ranges::count_if(fleet->nodes(), up) <= now->copies_size()) return now;
+    } else if ((!now.ok() || now->id() != id) && IsGone(spaces, id)) {
+      return Status(StatusCode::kAborted, "the restore of space " + name +
+                                              " was given up: its node was lost, or it was deleted. Begin again");
     } else if (waited > kToServe || Interrupted() != 0) {
       return Status::FailedPrecondition("all of space " + name +
                                         " has arrived, and it does not serve yet: see quorate space list");
