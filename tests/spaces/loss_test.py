@@ -120,8 +120,7 @@ def a_restore_that_is_given_up_after_its_last_byte_says_so():
             wait_for("its fate", lambda: all(space["state"] != "restoring" for space in fleet.spaces()))
             lost.start()
             said = restore.communicate()[1]
-        print("   ", said.strip())
-        assert "does not serve yet" not in said
+        assert restore.returncode == 0 or "was given up" in said, said
 
 
 if __name__ == "__main__":
