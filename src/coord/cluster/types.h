@@ -27,7 +27,7 @@ namespace quorate::coord {
 //   9: transactions across them (coord/txn/)
 //  10: Consul's keys, sessions and catalogue (coord/consul/)
 inline constexpr std::uint32_t kFeatureLevelMin = 1;
-inline constexpr std::uint32_t kFeatureLevelMax = 10;
+inline constexpr std::uint32_t kFeatureLevelMax = 11;
 inline constexpr std::uint32_t kSpacesLevel = 8;
 inline constexpr std::uint32_t kTransactionsLevel = 9;
 inline constexpr std::uint32_t kConsulLevel = 10;
