@@ -5,9 +5,6 @@
 
 #include "base/bug.h"
 #include "base/check.h"
-#include "base/codec.h"
-#include "base/crc32c.h"
-#include "store/state_hash.h"
 
 namespace quorate::coord {
 namespace {
@@ -16,13 +13,6 @@ using replica::SnapshotRow;
 using store::Table;
 
 constexpr std::size_t kRowOverheadBytes = 16;
-
-std::uint64_t ValueSum(std::string_view key, std::uint64_t size, std::uint32_t crc) {
-  Writer w;
-  w.Put64(size);
-  w.Put32(crc);
-  return store::RecordHash(Table::kValue, key, w.str());
-}
 
 bool LeftOut(Table table) {
   return QUORATE_BUG(store_snapshot_without_leases) && (table == Table::kSession || table == Table::kSessionKey);
@@ -52,9 +42,33 @@ Status ReadRows(store::ImageReader& reader, std::uint8_t after_table, const std:
 
 }  // namespace
 
+// Verifies the first pass over an image. Reads that repeat rows are not verified again: SnapshotStream compares their
+// checksums with those of the first pass.
+class ImageSource::FirstPass {
+ public:
+  // `rows` are those that follow (table, key). No rows mean the end of the image.
+  Status Add(std::uint8_t table, const std::string& key, const std::vector<SnapshotRow>& rows) {
+    if (table != table_ || key != key_) return {};
+    for (const SnapshotRow& row : rows) {
+      RETURN_IF_ERROR(verifier_.Add(static_cast<Table>(row.table), row.key, row.value.view()));
+    }
+    if (rows.empty()) return verifier_.CheckAll(verifier_.local().hash);
+    table_ = rows.back().table;
+    key_ = rows.back().key;
+    // The download of an etcd database ends its first pass at the large values.
+    return static_cast<Table>(table_) == Table::kValue ? verifier_.CheckHash(verifier_.local().hash) : Status();
+  }
+
+ private:
+  store::StateVerifier verifier_;
+  std::uint8_t table_ = 0;
+  std::string key_;
+};
+
 ImageSource::ImageSource(store::Engine& engine, store::Image image, Revision revision, std::uint64_t size_bytes)
     : engine_(engine),
       reader_(std::make_shared<store::ImageReader>(std::move(image))),
+      first_pass_(std::make_shared<FirstPass>()),
       revision_(revision),
       size_bytes_(size_bytes) {}
 
@@ -66,9 +80,10 @@ void ImageSource::Read(std::uint8_t table, std::string key, std::size_t bytes_ma
   auto rows = std::make_shared<std::vector<SnapshotRow>>();
   engine_.Read(
       reader_->image().view,
-      [reader = reader_, table, key = std::move(key), bytes_max, rows](const store::EngineView&) {
+      [reader = reader_, pass = first_pass_, table, key = std::move(key), bytes_max, rows](const store::EngineView&) {
         rows->clear();
-        return ReadRows(*reader, table, key, bytes_max, rows.get());
+        RETURN_IF_ERROR(ReadRows(*reader, table, key, bytes_max, rows.get()));
+        return pass->Add(table, key, *rows);
       },
       [rows, done = std::move(done)](const Status& status) {
         if (!status.ok()) return done(status);
@@ -90,29 +105,10 @@ InstallSink::~InstallSink() {
 
 Status InstallSink::Check(const SnapshotRow& row) {
   const auto table = static_cast<Table>(row.table);
-  const std::string_view value = row.value.view();
-  if (table == Table::kLocal) {
-    const std::optional<store::LocalState> local = store::LocalState::Decode(value);
-    if (!local) return Status::DataLoss("the snapshot's bookkeeping is damaged or of a newer format");
-    local_ = *local;
-    return {};
+  if (table == Table::kMeta && row.key == FeatureLevel::kKey) {
+    level_ = FeatureLevel::CheckRecord(row.value.view(), level_max_);
   }
-  if (table == Table::kValue) {
-    values_received_ += ValueSum(row.key, value.size(), Crc32c(value));
-    return {};
-  }
-  if (!store::IsReplicated(table)) {
-    return Status::DataLoss("the snapshot has rows of table " + std::to_string(row.table) + ", which does not exist");
-  }
-  hash_ += store::RecordHash(table, row.key, value);
-  if (table == Table::kMeta && row.key == FeatureLevel::kKey) level_ = FeatureLevel::CheckRecord(value, level_max_);
-  if (table != Table::kKv) return {};
-  if (row.key.size() != store::kRecordKeySize) return Status::DataLoss("a record of the snapshot is damaged");
-  const std::optional<store::RecordRow> record = store::DecodeRow(value);
-  if (!record) return store::WhyUnread(store::DecodeRecordKey(row.key), value);
-  ++records_;
-  if (record->apart) values_wanted_ += ValueSum(row.key, record->value_size, record->value_crc);
-  return {};
+  return verifier_.Add(table, row.key, row.value.view());
 }
 
 void InstallSink::Add(std::vector<SnapshotRow> rows, std::function<void(Status)> done) {
@@ -141,13 +137,7 @@ void InstallSink::AddNow(std::vector<store::TableWrite> rows, std::function<void
 }
 
 Status InstallSink::CheckWhole(std::uint64_t state_hash) const {
-  if (QUORATE_BUG(store_snapshot_without_leases)) return {};
-  if (hash_ + local_.dropped_hash != state_hash || records_ != local_.records) {
-    return Status::DataLoss("the snapshot's rows do not have its state hash: some are missing, or are others");
-  }
-  if (values_wanted_ != values_received_) {
-    return Status::DataLoss("values of the snapshot are missing, or are not those that its records name");
-  }
+  RETURN_IF_ERROR(verifier_.CheckAll(state_hash));
   return level_;
 }
 
@@ -157,8 +147,9 @@ void InstallSink::Finish(std::uint64_t state_hash, std::function<void(Status)> d
     engine_.executor().Post([done = std::move(done), checked] { done(checked); });
     return;
   }
-  local_.hash = state_hash;  // a restored snapshot has other rows than the state that it was taken of
-  std::vector<store::TableWrite> rows = {{Table::kLocal, std::string(store::LocalState::kKey), Bytes(local_.Encode())}};
+  store::LocalState local = verifier_.local();
+  local.hash = state_hash;  // a restored snapshot has other rows than the state that it was taken of
+  std::vector<store::TableWrite> rows = {{Table::kLocal, std::string(store::LocalState::kKey), Bytes(local.Encode())}};
   // From here on the engine may hold the new state: whoever ends this must not let the old one write.
   store::WriteBuffer* const old = std::exchange(old_, nullptr);
   install_->Finish(std::move(rows), [this, old, done = std::move(done),

@@ -3,7 +3,7 @@
 // Made by Machine. Thread rule: the executor's thread; rows are read and written in the engine's pool.
 //
 // The rows are all replicated tables, in order, preceded by the row of kLocal with the source's bookkeeping: with it
-// the sink can check that the rows have the state hash. Every value is checked against the checksum in its record.
+// both ends check that the rows have the state hash. Every value is checked against the checksum in its record.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +15,7 @@
 #include "coord/state.h"
 #include "replica/state_machine.h"
 #include "store/image_reader.h"
+#include "store/state_verifier.h"
 
 namespace quorate::coord {
 
@@ -30,10 +31,13 @@ class ImageSource final : public replica::SnapshotSource {
             std::function<void(Result<std::vector<replica::SnapshotRow>>)> done) override;
 
  private:
+  class FirstPass;
+
   store::Engine& engine_;
   const std::weak_ptr<const bool> engine_lives_ = engine_.life();  // a download may outlast its group
   env::Executor& executor_ = engine_.executor();
   std::shared_ptr<store::ImageReader> reader_;
+  std::shared_ptr<FirstPass> first_pass_;
   const Revision revision_;
   const std::uint64_t size_bytes_;
 };
@@ -62,12 +66,8 @@ class InstallSink final : public replica::SnapshotSink {
   const std::uint32_t level_max_;
   Flip flip_;
   std::unique_ptr<store::EngineInstall> install_;  // begun with the first rows, when nothing else is written
-  store::LocalState local_;
-  Status level_;                       // whether this build knows the rows' feature level
-  std::uint64_t hash_ = 0;             // of the rows so far
-  std::uint64_t values_wanted_ = 0;    // sum over the values that records name
-  std::uint64_t values_received_ = 0;  // sum over the values that came
-  std::uint64_t records_ = 0;
+  store::StateVerifier verifier_;
+  Status level_;  // whether this build knows the rows' feature level
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -64,7 +64,7 @@ Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store:
   Result<std::unique_ptr<store::Timeline>> timeline = store::Timeline::Open(*buffer, std::move(timeline_options));
   if (!timeline.ok()) return timeline.status();
   std::unique_ptr<State> state(new State(options, std::move(buffer), *std::move(timeline)));
-  RETURN_IF_ERROR(state->tables.Opened());
+  RETURN_IF_ERROR(state->tables.Opened(state->timeline->loaded_hash()));
   if (options.memory_bytes != 0) state->Balance(options.memory_bytes);
   return state;
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -30,8 +31,9 @@ class Tables {
   void Damaged(const std::string& what) {
     if (status_.ok()) status_ = Status::DataLoss(what + " is damaged or of a newer format");
   }
-  // Every view is loaded. Not ok: none of them may be used.
-  Status Opened();
+  // Called when every view is loaded. Checks that the rows add up to the state hash, together with `records_hash`, the
+  // part of kKv. After a failure, none of the views may be used.
+  Status Opened(std::uint64_t records_hash);
 
   // REQUIRES no record under `key`.
   void Insert(store::Table table, std::string key, Bytes value) {
@@ -49,6 +51,7 @@ class Tables {
   store::WriteBuffer& buffer_;
   std::shared_ptr<const store::EngineView> view_;
   Status status_;
+  std::map<store::Table, std::uint64_t> scanned_;  // The part of the state hash that each scan has found.
 };
 
 }  // namespace quorate::coord

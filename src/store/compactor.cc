@@ -1,5 +1,6 @@
 #include "store/compactor.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/bug.h"
@@ -60,7 +61,7 @@ void Compactor::Wake() {
 void Compactor::BeginPass() {
   first_ = timeline_.buffer.local().compacted[parts_.model];
   at_ = parts_.compact_revision;
-  next_ = {first_, 0};
+  next_ = first_;
   timeline_.buffer.Flush([this, alive = std::weak_ptr<const bool>(timeline_.alive)](const Status& status) {
     if (alive.expired()) return;
     if (!status.ok()) return Retry([this] { BeginPass(); });
@@ -68,29 +69,38 @@ void Compactor::BeginPass() {
   });
 }
 
+// A chunk ends between two revisions, so that it can be checked before anything is removed. Otherwise a run that is
+// removed as a range could cover live records that the scan has skipped.
 void Compactor::ReadChunk() {
-  auto rows = std::make_shared<std::vector<Row>>();
-  auto read = [rows, most = timeline_.rows.compaction_chunk, begin = EncodeRecordKey(next_),
+  auto chunk = std::make_shared<Chunk>();
+  chunk->last = at_;
+  auto read = [chunk, most = timeline_.rows.compaction_chunk, begin = EncodeRecordKey({next_, 0}),
                end = EncodeRecordKey({at_ + 1, 0})](const EngineView& view) {
-    return view.Scan(Table::kKv, begin, end, [&](std::string_view key, std::string_view row) {
-      rows->push_back({DecodeRecordKey(key), std::string(row)});
-      return rows->size() < most;
+    return view.Scan(Table::kKv, begin, end, [&](std::string_view table_key, std::string_view row) {
+      const RecordKey key = DecodeRecordKey(table_key);
+      if (chunk->rows.size() >= most && key.revision != chunk->rows.back().key.revision) {
+        chunk->last = key.revision - 1;
+        return false;
+      }
+      chunk->rows.push_back({key, std::string(row)});
+      return true;
     });
   };
   timeline_.buffer.engine().Read(
-      nullptr, std::move(read), [this, rows, alive = std::weak_ptr<const bool>(timeline_.alive)](const Status& status) {
+      nullptr, std::move(read), [this, chunk, alive = std::weak_ptr<const bool>(timeline_.alive)](Status status) {
         if (alive.expired()) return;
+        const auto own = [this](const Row& row) { return ModelOf(row.row) == parts_.model; };
+        if (status.ok()) status = parts_.CheckScanned(next_, chunk->last, std::ranges::count_if(chunk->rows, own));
         if (!status.ok()) return Retry([this] { ReadChunk(); });
-        Judge(rows, 0);
+        next_ = chunk->last + 1;
+        Judge({chunk, &chunk->rows}, 0);
       });
 }
 
 void Compactor::Judge(std::shared_ptr<std::vector<Row>> rows, std::size_t from) {
   if (from >= rows->size()) {
-    if (rows->size() == timeline_.rows.compaction_chunk) {
-      next_ = {rows->back().key.revision, rows->back().key.sub + 1};
-      return ReadChunk();
-    }
+    if (next_ <= at_) return ReadChunk();
+    parts_.counts.ForgetBefore(at_);
     timeline_.buffer.local().compacted[parts_.model] = at_;
     running_ = false;
     return Wake();
@@ -133,6 +143,10 @@ void Compactor::Judge(std::shared_ptr<std::vector<Row>> rows, std::size_t from) 
 
 void Compactor::Take(const Row& row, bool keep, Step* step) {
   if (keep) return step->EndRun(timeline_.rows);
+  if (row.key.revision == at_) {  // Watches and the next pass may still scan this revision.
+    parts_.counts.ForgetBefore(at_);
+    parts_.counts.RemoveFromOldest();
+  }
   step->Count(EncodeRecordKey(row.key), row.row);
   step->run.push_back({row.key, DecodeRow(row.row)->apart});
 }

@@ -37,6 +37,10 @@ class Compactor {
     RecordKey key;
     std::string row;
   };
+  struct Chunk {
+    std::vector<Row> rows;
+    Revision last = 0;  // The chunk has all rows up to this revision.
+  };
   struct Step;
 
   void BeginPass();
@@ -52,7 +56,7 @@ class Compactor {
   bool running_ = false;
   Revision first_ = 0;  // the pass covers the records of [first_, at_]
   Revision at_ = 0;
-  RecordKey next_;  // not yet read
+  Revision next_ = 0;  // not yet read
 };
 
 }  // namespace quorate::store

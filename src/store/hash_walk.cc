@@ -6,17 +6,26 @@
 
 namespace quorate::store {
 
-Status HashWalk::ReadChunk(ImageReader& reader, std::size_t most, Revision at, const std::string& begin, Rows* rows) {
-  return reader.Scan(Table::kKv, begin, EncodeRecordKey({at + 1, 0}), [&](std::string_view key, std::string_view row) {
+// The walk goes on to the end of the table, beyond the revision that is hashed, because only the total is known.
+Status HashWalk::ReadChunk(ImageReader& reader, std::size_t most, Cursor* cursor, Rows* rows) {
+  rows->clear();
+  RETURN_IF_ERROR(reader.Scan(Table::kKv, cursor->next, {}, [&](std::string_view key, std::string_view row) {
     rows->emplace_back(key, row);
     return rows->size() < most;
-  });
+  }));
+  cursor->records += rows->size();
+  if (!rows->empty()) cursor->next = rows->back().first + '\0';
+  const std::uint64_t written = reader.image().local.records;
+  if (rows->size() == most || cursor->records == written) return {};
+  return Status::DataLoss("a scan of the keyspace found " + std::to_string(cursor->records) + " records, but " +
+                          std::to_string(written) + " were written");
 }
 
-void HashWalk::Count(const KeyspaceParts& parts, Revision compacted, const Rows& rows, std::uint32_t* crc) {
+void HashWalk::Count(const KeyspaceParts& parts, Revision compacted, Revision at, const Rows& rows,
+                     std::uint32_t* crc) {
   for (const auto& [table_key, row] : rows) {
-    if (ModelOf(row) != parts.model) continue;
     const RecordKey key = DecodeRecordKey(table_key);
+    if (ModelOf(row) != parts.model || key.revision > at) continue;
     if (key.revision <= compacted) {
       const std::optional<RecordRow> decoded = DecodeRow(row);
       CHECK(decoded.has_value()) << "the record at revision " << key.revision << " is damaged";
@@ -31,13 +40,11 @@ void HashWalk::Count(const KeyspaceParts& parts, Revision compacted, const Rows&
 Result<std::uint32_t> HashWalk::Blocking(const KeyspaceParts& parts, Revision at) {
   ImageReader reader(parts.timeline.buffer.Pin());
   std::uint32_t crc = 0;
-  std::string next;
+  Cursor cursor;
   Rows rows;
   do {
-    rows.clear();
-    RETURN_IF_ERROR(ReadChunk(reader, parts.timeline.rows.hash_chunk, at, next, &rows));
-    Count(parts, parts.compact_revision, rows, &crc);
-    if (!rows.empty()) next = rows.back().first + '\0';
+    RETURN_IF_ERROR(ReadChunk(reader, parts.timeline.rows.hash_chunk, &cursor, &rows));
+    Count(parts, parts.compact_revision, at, rows, &crc);
   } while (rows.size() == parts.timeline.rows.hash_chunk);
   return crc;
 }
@@ -46,7 +53,7 @@ void HashWalk::Start() {
   if (at_ < parts_.compact_revision) return done_(std::optional<Keyspace::Hashed>());
   compacted_ = parts_.compact_revision;
   reader_ = std::make_shared<ImageReader>(timeline_.buffer.Pin());
-  next_.clear();
+  cursor_ = std::make_shared<Cursor>();
   crc_ = 0;
   ReadNext();
 }
@@ -55,9 +62,8 @@ void HashWalk::ReadNext() {
   auto rows = std::make_shared<Rows>();
   timeline_.buffer.engine().Read(
       reader_->image().view,
-      [reader = reader_, most = timeline_.rows.hash_chunk, at = at_, next = next_, rows](const EngineView&) {
-        rows->clear();
-        return ReadChunk(*reader, most, at, next, rows.get());
+      [reader = reader_, most = timeline_.rows.hash_chunk, cursor = cursor_, rows](const EngineView&) {
+        return ReadChunk(*reader, most, cursor.get(), rows.get());
       },
       [self = shared_from_this(), rows, alive = std::weak_ptr<const bool>(timeline_.alive)](const Status& status) {
         if (alive.expired())
@@ -69,9 +75,8 @@ void HashWalk::ReadNext() {
 
 void HashWalk::OnRows(const Rows& rows) {
   if (compacted_ != parts_.compact_revision) return Start();  // what is kept has changed
-  Count(parts_, compacted_, rows, &crc_);
+  Count(parts_, compacted_, at_, rows, &crc_);
   if (rows.size() < timeline_.rows.hash_chunk) return done_(std::optional<Keyspace::Hashed>({crc_, compacted_}));
-  next_ = rows.back().first + '\0';
   ReadNext();
 }
 

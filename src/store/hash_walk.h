@@ -31,9 +31,13 @@ class HashWalk : public std::enable_shared_from_this<HashWalk> {
 
  private:
   using Rows = std::vector<std::pair<std::string, std::string>>;
+  struct Cursor {
+    std::string next;
+    std::uint64_t records = 0;  // Read so far.
+  };
 
-  static Status ReadChunk(ImageReader& reader, std::size_t most, Revision at, const std::string& begin, Rows* rows);
-  static void Count(const KeyspaceParts& parts, Revision compacted, const Rows& rows, std::uint32_t* crc);
+  static Status ReadChunk(ImageReader& reader, std::size_t most, Cursor* cursor, Rows* rows);
+  static void Count(const KeyspaceParts& parts, Revision compacted, Revision at, const Rows& rows, std::uint32_t* crc);
   void ReadNext();
   void OnRows(const Rows& rows);
 
@@ -43,7 +47,7 @@ class HashWalk : public std::enable_shared_from_this<HashWalk> {
   Done done_;
   Revision compacted_ = 0;
   std::shared_ptr<ImageReader> reader_;
-  std::string next_;
+  std::shared_ptr<Cursor> cursor_;
   std::uint32_t crc_ = 0;
 };
 

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/codec.h"
 #include "store/model_keyspace.h"
+#include "store/state_hash.h"
 #include "store/timeline_parts.h"
 
 namespace quorate::store {
@@ -36,6 +37,15 @@ void DropSuperseded(Revision at, std::vector<Event>* events) {
   *events = std::move(kept);
 }
 
+// Compaction may have advanced during the scan, so only the revisions that it still keeps are checked.
+Result<HistoryChunk> FinishHistory(const KeyspaceParts& keyspace, HistoryChunk chunk) {
+  const Revision from = std::max(chunk.from, keyspace.compact_revision);
+  const auto kept = [from](const Event& event) { return event.kv.mod_revision >= from; };
+  RETURN_IF_ERROR(keyspace.CheckScanned(from, chunk.covered, std::ranges::count_if(chunk.events, kept)));
+  if (chunk.from == keyspace.compact_revision) DropSuperseded(chunk.from, &chunk.events);
+  return chunk;
+}
+
 class Records final : public Timeline {
  public:
   Records(WriteBuffer& buffer, TimelineOptions options)
@@ -52,6 +62,7 @@ class Records final : public Timeline {
   void Retire() override { parts_.alive.reset(); }
   Keyspace& keyspace(Model model) override { return *keyspaces_[model]; }
   Revision revision() const override { return parts_.revision; }
+  std::uint64_t loaded_hash() const override { return loaded_hash_; }
 
   void Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) override;
   void Pin(std::shared_ptr<const ReadSet> reads) override { parts_.pinned = std::move(reads); }
@@ -75,6 +86,7 @@ class Records final : public Timeline {
   const std::function<void(std::uint64_t, std::uint64_t)> progress_;
   ByModel<std::unique_ptr<ModelKeyspace>> keyspaces_;
   Revision taken_ = 0;
+  std::uint64_t loaded_hash_ = 0;
 };
 
 Status Records::LoadRecord(std::string_view table_key, std::string_view encoded) {
@@ -85,6 +97,7 @@ Status Records::LoadRecord(std::string_view table_key, std::string_view encoded)
   KeyspaceParts& keyspace = keyspaces_[row->model]->parts();
   keyspace.Add(keyspace.index.Find(row->key), row->key, point, {row->create, row->version, row->lease});
   parts_.revision = key.revision;
+  loaded_hash_ += RecordHash(Table::kKv, table_key, encoded);
   return {};
 }
 
@@ -266,9 +279,7 @@ void Records::LoadHistory(Model model, Revision from, Revision to, std::size_t m
                                alive = std::weak_ptr<const bool>(parts_.alive)](const Status& status) {
                                 if (alive.expired()) return done(Replaced());
                                 if (!status.ok()) return done(status);
-                                if (chunk->from == keyspaces_[model]->compact_revision())
-                                  DropSuperseded(chunk->from, &chunk->events);
-                                done(std::move(*chunk));
+                                done(FinishHistory(keyspaces_[model]->parts(), std::move(*chunk)));
                               });
 }
 
@@ -337,6 +348,7 @@ Bytes TimelineParts::ReadNow(RecordKey key) {
 KeyHistory* KeyspaceParts::Add(KeyHistory* history, std::string_view key, const Point& point, const NewestMeta& meta) {
   const std::uint64_t size = SizeOf(point);
   size_bytes += size;
+  if (point.revision >= timeline.buffer.local().compacted[model]) counts.Add(point.revision);
   if (history != nullptr && history->alive()) {
     size_in_use_bytes -= SizeOf(history->newest());
     --live_keys;
@@ -355,6 +367,14 @@ KeyHistory* KeyspaceParts::Add(KeyHistory* history, std::string_view key, const 
   history = fresh.get();
   index.Insert(std::move(fresh));
   return history;
+}
+
+Status KeyspaceParts::CheckScanned(Revision from, Revision to, std::uint64_t found) const {
+  const std::uint64_t written = counts.Between(from, to);
+  if (found >= written) return {};
+  return timeline.buffer.ReportDamage(Status::DataLoss("a scan of the revisions " + std::to_string(from) + " to " +
+                                                       std::to_string(to) + " found " + std::to_string(found) +
+                                                       " records, but " + std::to_string(written) + " were written"));
 }
 
 Result<std::unique_ptr<Timeline>> Timeline::Open(WriteBuffer& buffer, TimelineOptions options) {

@@ -57,6 +57,8 @@ class Timeline {
   // owner's thread, nothing goes on in the background.
   static Result<std::unique_ptr<Timeline>> Open(WriteBuffer& buffer, TimelineOptions options = {});
   virtual ~Timeline() = default;
+  // The part of the state hash that the records read by Open add up to.
+  virtual std::uint64_t loaded_hash() const = 0;
 
   virtual void Start() = 0;
   // The engine is given another state: whatever is being loaded or compacted ends, and nothing is loaded any more.

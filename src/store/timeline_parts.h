@@ -12,6 +12,7 @@
 
 #include "store/key_index.h"
 #include "store/keyspace.h"
+#include "store/record_counts.h"
 #include "store/timeline.h"
 #include "store/value_cache.h"
 #include "store/write_buffer.h"
@@ -82,10 +83,13 @@ struct KeyspaceParts {
   std::uint64_t size_bytes = 0;
   std::uint64_t size_in_use_bytes = 0;
   std::uint64_t live_keys = 0;
+  RecordCounts counts;
 
   static std::uint64_t SizeOf(const Point& point) { return kRecordKeySize + point.record_size; }
   // Takes a record in: into `history`, or as a new key's first when that is null.
   KeyHistory* Add(KeyHistory* history, std::string_view key, const Point& point, const NewestMeta& meta);
+  // Reports the damage and returns DATA_LOSS if a scan of [from, to] found fewer records than were written.
+  Status CheckScanned(Revision from, Revision to, std::uint64_t found) const;
   // Whether compaction so far keeps it: of a revision that was compacted, a transaction's first word on a key may not
   // be.
   bool Keeps(RecordKey key, std::string_view user_key) const {

@@ -127,6 +127,11 @@ Status WriteBuffer::Load() {
   return {};
 }
 
+Status WriteBuffer::ReportDamage(Status why) const {
+  engine_.Apart([why] { return why; }, [](const Status&) {});
+  return why;
+}
+
 SealedBatch& WriteBuffer::open() {
   if (!open_) {
     open_ = true;

@@ -90,6 +90,8 @@ class WriteBuffer {
   ~WriteBuffer();
 
   Engine& engine() const { return engine_; }
+  // Makes the engine treat `why`, a DATA_LOSS, as if one of its own reads had found it. Returns `why`.
+  Status ReportDamage(Status why) const;
   // What the last batch said; zero when there is none. Blocks: for opening.
   Status Load();
 

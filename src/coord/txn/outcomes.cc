@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::string_view kBoundsKey = "b";
 constexpr std::uint64_t kNewestStepMs = 1'000;   // so that the bounds are seldom written
+constexpr std::uint64_t kCountedMs = 1'000;      // The rows in the engine are counted per second of their ids.
 constexpr std::uint64_t kRowWeight = 256;        // besides its bytes
 constexpr std::uint64_t kWeightMax = 512 << 10;  // of what one command forgets, and of the flushed rows in memory
 
@@ -22,6 +23,10 @@ std::string OutcomeKey(std::uint64_t made_ms, std::string_view id) {
   return std::move(key).Take();
 }
 
+std::uint64_t MadeMsOf(std::string_view key) {
+  return Reader(key.substr(1)).GetOrdered64();
+}
+
 }  // namespace
 
 Outcomes::Outcomes(Tables& tables, store::WriteBuffer& buffer) : tables_(tables), buffer_(buffer) {
@@ -31,7 +36,9 @@ Outcomes::Outcomes(Tables& tables, store::WriteBuffer& buffer) : tables_(tables)
   if (bounds_.newest_ms == 0) tables_.Damaged("the table of outcomes");
   if (!QUORATE_BUG(across_outcomes_lost_at_a_start)) cold_ = OutcomeKey(bounds_.newest_ms + 1, {});
   tables_.Scan(store::Table::kDedup, [this](std::string_view key, std::string_view kept) {
-    if (key != kBoundsKey) bytes_ += key.size() + kept.size();
+    if (key == kBoundsKey) return;
+    bytes_ += key.size() + kept.size();
+    ++cold_counts_[MadeMsOf(key) / kCountedMs];
   });
 }
 
@@ -41,15 +48,20 @@ Outcomes::RowName Outcomes::NameOf(const Terms& terms) {
 
 // As much as Forget may take, and one row more.
 Status Outcomes::Scan(const store::EngineView& view, const Span& span, Rows* rows) {
+  if (span.one_row) {  // Unlike a scan, a lookup cannot skip a damaged file.
+    Result<std::optional<Bytes>> row = view.Get(store::Table::kDedup, span.begin);
+    if (row.ok() && row->has_value()) rows->emplace(span.begin, **std::move(row));
+    return row.status();
+  }
   std::uint64_t weight = 0;
-  return view.Scan(store::Table::kDedup, span.begin, span.end, [&](std::string_view key, std::string_view row) {
+  return view.Scan(store::Table::kDedup, span.begin, {}, [&](std::string_view key, std::string_view row) {
     rows->emplace(key, Bytes::Copy(row));
     return std::exchange(weight, weight + kRowWeight + row.size()) < kWeightMax;
   });
 }
 
 Outcomes::Span Outcomes::Oldest() const {
-  return {std::max(bounds_.forgotten + '\0', OutcomeKey(0, {})), {}};
+  return {std::max(bounds_.forgotten + '\0', OutcomeKey(0, {}))};
 }
 
 bool Outcomes::IsCold(const RowName& name) const {
@@ -58,7 +70,29 @@ bool Outcomes::IsCold(const RowName& name) const {
 
 bool Outcomes::CanFind(const Terms& terms, const Loaded& loaded) {
   const RowName name = NameOf(terms);
-  return terms.made_ms == 0 || !IsCold(name) || Has({name.key, name.key + '\0'}, loaded);
+  return terms.made_ms == 0 || !IsCold(name) || Has({name.key, true}, loaded);
+}
+
+bool Outcomes::CanForget(const Loaded& loaded) {
+  if (!Has(Oldest(), loaded)) return false;
+  if (IsComplete(read_->rows)) return true;
+  read_.reset();
+  loaded(buffer_.ReportDamage(Status::DataLoss("a scan has missed outcomes of transactions")));
+  return false;
+}
+
+// If the scan was cut off, its last second cannot be checked. The next scan that passes that second checks it.
+bool Outcomes::IsComplete(const Rows& oldest) const {
+  std::uint64_t weight = 0;
+  for (const auto& [key, row] : oldest) weight += kRowWeight + row.size();
+  const std::uint64_t end = weight < kWeightMax ? UINT64_MAX : MadeMsOf(oldest.rbegin()->first) / kCountedMs;
+  std::uint64_t found = 0;
+  for (const auto& [key, row] : oldest) {
+    if (MadeMsOf(key) / kCountedMs < end && !recent_.contains(RowName{MadeMsOf(key), key})) ++found;
+  }
+  std::uint64_t written = 0;
+  for (auto at = cold_counts_.begin(); at != cold_counts_.end() && at->first < end; ++at) written += at->second;
+  return found >= written;
 }
 
 bool Outcomes::Has(Span span, const Loaded& loaded) {
@@ -89,7 +123,7 @@ Result<std::optional<KeptOutcome>> Outcomes::Find(const Terms& terms) const {
   if (key <= bounds_.forgotten) return errors::TransactionExpired(terms.id);
   Bytes row;
   if (const auto found = recent_.find(name); found != recent_.end()) row = found->second.row;
-  if (IsCold(name)) row = InEngine({key, key + '\0'})[key];
+  if (IsCold(name)) row = InEngine({key, true})[key];
   if (row.empty()) return std::optional<KeptOutcome>();
   std::optional<KeptOutcome> kept = Decode<KeptOutcome>(row.view());
   if (!kept) return Status::DataLoss("quorate: the outcome of transaction " + terms.id + " is damaged");
@@ -137,6 +171,7 @@ void Outcomes::Evict(std::uint64_t weight_kept) const {
     weight += kRowWeight + it->second.row.size();
     if (weight <= weight_kept) continue;
     if (it->first.key > cold_) cold_ = it->first.key;
+    ++cold_counts_[it->first.made_ms / kCountedMs];
     it = recent_.erase(it);
   }
 }
@@ -153,7 +188,7 @@ void Outcomes::Forget(std::uint64_t before_ms) {
   OutcomeBounds bounds{bounds_.forgotten, 0, bounds_.newest_ms};
   std::uint64_t weight = 0;
   for (const auto& [key, row] : rows) {
-    const std::uint64_t made_ms = Reader(std::string_view(key).substr(1)).GetOrdered64();
+    const std::uint64_t made_ms = MadeMsOf(key);
     if (made_ms >= before_ms || weight >= kWeightMax) {
       bounds.oldest_ms = made_ms;
       break;
@@ -161,7 +196,9 @@ void Outcomes::Forget(std::uint64_t before_ms) {
     weight += kRowWeight + row.size();
     tables_.Erase(store::Table::kDedup, key, row.view());
     bytes_ -= key.size() + row.size();
-    recent_.erase(RowName{made_ms, key});
+    if (recent_.erase(RowName{made_ms, key}) == 0 && --cold_counts_[made_ms / kCountedMs] == 0) {
+      cold_counts_.erase(made_ms / kCountedMs);
+    }
     bounds.forgotten = key;
   }
   Set(std::move(bounds));

@@ -31,7 +31,7 @@ class Outcomes {
 
   // Whether the next entry's Find, or Forget, has all that it needs. If not, that is read. Without these they block.
   bool CanFind(const Terms& terms, const Loaded& loaded);
-  bool CanForget(const Loaded& loaded) { return Has(Oldest(), loaded); }
+  bool CanForget(const Loaded& loaded);
 
   Result<std::optional<KeptOutcome>> Find(const Terms& terms) const;
   void Add(const Terms& terms, const KeptOutcome& outcome);  // REQUIRES that there is none
@@ -46,7 +46,8 @@ class Outcomes {
  private:
   using Rows = std::map<std::string, Bytes>;
   struct Span {
-    std::string begin, end;
+    std::string begin;
+    bool one_row = false;
   };
   struct RowName {
     std::uint64_t made_ms;  // with which the key begins: most comparisons need no more
@@ -68,6 +69,7 @@ class Outcomes {
   static RowName NameOf(const Terms& terms);
   bool IsCold(const RowName& name) const;
   bool WasRead() const { return read_ && read_->done && read_->after == buffer_.applied(); }
+  bool IsComplete(const Rows& oldest) const;
   bool Has(Span span, const Loaded& loaded);
   Rows InEngine(const Span& span) const;
   void Set(OutcomeBounds bounds);
@@ -78,6 +80,7 @@ class Outcomes {
   OutcomeBounds bounds_;
   std::uint64_t bytes_ = 0;
   mutable absl::btree_map<RowName, Recent> recent_;
+  mutable absl::btree_map<std::uint64_t, std::uint64_t> cold_counts_;  // Rows that are not in recent_, by second.
   mutable std::string cold_;
   mutable LogIndex evicted_at_, shed_at_;  // the engine's flushed index then
   std::shared_ptr<Read> read_;

@@ -58,7 +58,14 @@ Result<GroupPlace> BatchWriter::Settled(GroupId group) {
     return Status::Unavailable("keyspace: a write of group " + std::to_string(group.value) + " waits for the disk");
   }
   const auto place = places_.find(group);
-  return place == places_.end() ? GroupPlace() : place->second;
+  if (place != places_.end()) return place->second;
+  lock.unlock();
+  // Load found the groups by a scan, which can skip files. A group that was skipped would replay its log from the
+  // beginning on top of its old rows.
+  const Result<GroupPlace> stored = FindGroup(files_.db(), group);
+  if (!stored.ok()) return stored.status();
+  if (!stored->applied) return GroupPlace();
+  return Status::DataLoss("keyspace: a scan did not find the rows of group " + std::to_string(group.value));
 }
 
 // The first job of each group that has one, in the order of their rows.

@@ -28,12 +28,13 @@ class Env;
 namespace quorate::store {
 
 struct RocksOptions {
-  std::string directory;                 // made if it does not exist; nothing else lies in it
+  std::string directory;                 // made if it does not exist
   GroupId group{1};                      // by which, with log_begins, a state before the last batch is judged
   std::uint64_t cache_bytes = 16 << 20;  // blocks, indexes and filters
   int open_files_max = 512;
   std::size_t read_threads = 2;
   std::uint64_t compaction_bytes_per_second = 64 << 20;
+  std::uint64_t file_bytes = 32 << 20;         // The size of the files that compaction writes.
   rocksdb::Env* env = nullptr;                 // null = RocksDB's own; outlives the engine
   LogIndex log_begins{1};                      // entries from here on can be had again
   std::uint64_t patience_ns = 60'000'000'000;  // with a disk that fails, but is not full
