@@ -24,6 +24,7 @@
 #include "cli/space/transfer.h"
 #include "cli/table.h"
 #include "coord/space/rows.h"
+#include "host/snapshot_check.h"
 #include "replica/snapshot_file.h"
 #include "server/etcd_file/state.h"
 #include "server/restore/restore_spaces.h"
@@ -95,7 +96,7 @@ std::optional<int> SaveOneTo(const std::string& path, client::EtcdClient& client
   const Status opened = file.Open();
   if (!opened.ok()) return FailToRun("snapshot save", opened.message());
   Progress progress;
-  replica::SnapshotReader saved;  // checks it on the way
+  replica::SnapshotReader saved({.content = host::MakeStateHashCheck});  // checks it on the way
   std::vector<std::string> others;
   const auto too_little = [&] { return !others.empty() && !arguments.plan.folder.empty(); };
   Status status = client.Snapshot([&](const etcdserverpb::SnapshotResponse& piece) {
@@ -223,7 +224,7 @@ Status ReadAll(std::ifstream& input, replica::SnapshotReader* reader, KeyCount* 
 Result<SeenFile> ReadOurFile(const std::string& path, KeyCount* count) {
   std::ifstream input(path, std::ios::binary);
   if (!input) return Status::NotFound(path + ": cannot be opened: " + std::string(std::strerror(errno)));
-  replica::SnapshotReader reader;
+  replica::SnapshotReader reader({.content = host::MakeStateHashCheck});
   const Status read = ReadAll(input, &reader, count);
   if (!read.ok()) return Status(read.code(), path + ": " + read.message());
   return SeenFile{*reader.header(), reader.offset(), reader.digest()};

@@ -13,6 +13,7 @@
 #include "host/hand_over.h"
 #include "host/housekeeping.h"
 #include "host/quorum_guards.h"
+#include "host/snapshot_check.h"
 #include "host/snapshot_downloads.h"
 #include "members/group_control.h"
 #include "members/reconfiguration.h"
@@ -88,7 +89,8 @@ class GroupHostImpl final : public GroupHost {
   replica::GroupOptions MakeGroupOptions() {
     replica::GroupOptions options = options_.group;
     options.make_snapshots = [this](replica::SnapshotHost& host, replica::StateMachine& machine) {
-      const replica::MemberSnapshotsOptions snapshots{Maker(), options_.sender, options_.receiver};
+      replica::MemberSnapshotsOptions snapshots{Maker(), options_.sender, options_.receiver};
+      snapshots.receiver.content_check = MakeStateHashCheck;
       return replica::MakeMemberSnapshots(snapshots, node_.disk, node_.executor, node_.clock, host, machine);
     };
     options.hold = [this] { return machine_->backlogged() || (options_.group.hold && options_.group.hold()); };

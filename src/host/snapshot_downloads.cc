@@ -49,6 +49,7 @@ Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::
   if (group_.status().installing) {
     return Status::Unavailable("quorate: this member is loading a snapshot itself: ask another one");
   }
+  if (group_.quarantined()) return Status::Unavailable("quorate: this member's state has diverged: ask another one");
   if (place_.use_count() > kDownloadsMax) {
     return Status::ResourceExhausted("etcdserver: too many requests: " + std::to_string(kDownloadsMax) +
                                      " snapshots are being saved from this member already; try again later");

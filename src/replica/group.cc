@@ -85,7 +85,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
 
   // ---- Group: what this member's clients ask for
   void Propose(std::string command, std::uint64_t deadline_ns, std::function<void(ProposeResult)> done) override {
-    if (const std::optional<Fate> refused = WhyRefuse()) {
+    if (const std::optional<Fate> refused = quarantined_ ? Fate::kNotReady : WhyRefuse()) {
       Answer(std::move(done), *refused);
       return;
     }
@@ -98,7 +98,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     Admit(std::move(change));
   }
   void ReadBarrier(std::uint64_t deadline_ns, std::function<void(Fate)> done) override {
-    if (installing()) {
+    if (installing() || quarantined_) {
       env_.executor.Post([done = std::move(done)] { done(Fate::kNotReady); });
       return;
     }
@@ -138,6 +138,17 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     proposals_.Expire(UINT64_MAX);
     reads_.FailAll(Fate::kNoLeader);
     if (transfer_) EndTransfer(Fate::kLeaderLost);
+  }
+
+  void Quarantine() override {
+    quarantined_ = true;
+    Abandon();
+    sleep_.Wake();
+  }
+  bool quarantined() const override { return quarantined_; }
+  std::vector<HashPoint> StateHashes() const override {
+    if (installing()) return {};
+    return hashes_.Points({env_.machine.applied(), env_.machine.StateHash()});
   }
 
   GroupStatus status() const override {
@@ -314,6 +325,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     }
   }
   void OnExecuted(const consensus::Entry& entry, std::unique_ptr<Outcome> outcome) override {
+    hashes_.Record({entry.index, env_.machine.StateHash()});
     const consensus::Origin& origin = entry.origin;
     if (origin.replica != options_.core.self || origin.incarnation != incarnation_) return;
     std::function<void(ProposeResult)> done = proposals_.Executed(origin.proposal);
@@ -337,6 +349,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     leadership_ = leadership;
     if (snapshots_ != nullptr) snapshots_->OnLeadership(leadership);
     if (!other_term) return;
+    if (leadership.leader == options_.core.self) ++terms_led_;
     dispatch_.grace_ends_ns = env_.clock.MonotonicNs() + options_.core.election_ticks * options_.tick_ns;
     dispatch_.leader_silent_ticks = 0;
     if (!graceful) proposals_.FailAllSent(Fate::kLeaderLost);
@@ -533,7 +546,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
 
   std::optional<consensus::SnapshotMeta> MetaNow() const override {
-    if (installing() || MayBeginInstalling()) return std::nullopt;
+    if (installing() || MayBeginInstalling() || quarantined_) return std::nullopt;
     return driver_.core().MetaAt(env_.machine.applied());
   }
   bool LogFollows(LogIndex last) const override { return last >= release_.start(); }
@@ -600,7 +613,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
 
   bool IsIdle() const override {
     return proposals_.size() == 0 && reads_.size() == 0 && dispatch_.forwarded.empty() && !transfer_ && !installing() &&
-           (!options_.may_sleep || options_.may_sleep());
+           !(quarantined_ && Leads()) && (!options_.may_sleep || options_.may_sleep());
   }
 
   void OnSleep(bool asleep) override {
@@ -637,7 +650,15 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (driver_.installer().wanted() && !driver_.installer().has_source() && Leads()) {
       if (const std::optional<ReplicaId> to = Successor()) driver_.Step(consensus::TransferLeadership{*to});
     }
+    if (quarantined_ && Leads()) TransferFromQuarantine();
     ReleaseLog();
+  }
+
+  // Each term picks another voter, so that two quarantined members cannot pass leadership back and forth.
+  void TransferFromQuarantine() {
+    std::vector<ReplicaId> voters = standing_.in_force.voters;
+    std::erase_if(voters, [this](ReplicaId voter) { return voter == options_.core.self || !driver_.linked(voter); });
+    if (!voters.empty()) driver_.Step(consensus::TransferLeadership{voters[terms_led_ % voters.size()]});
   }
 
   const GroupOptions options_;
@@ -654,6 +675,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   std::optional<Transfer> transfer_;
   Dispatching dispatch_;
   LogIndex applied_seen_;
+  HashHistory hashes_;
+  bool quarantined_ = false;
+  std::uint64_t terms_led_ = 0;
   std::uint64_t messages_dropped_ = 0;
   std::uint64_t read_barriers_ = 0;
   std::uint64_t ticks_unswept_ = 0;

@@ -19,6 +19,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/accounts.h"
 #include "base/bytes.h"
@@ -28,6 +29,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "env/transport.h"
+#include "replica/hash_history.h"
 #include "replica/state_machine.h"
 #include "wal/log.h"
 
@@ -145,6 +147,12 @@ class Group : public env::TransportListener {
   virtual void ReleaseAll() = 0;
   // Answers all who wait, as if their time were over: this member is about to end.
   virtual void Abandon() = 0;
+  // Stops trusting the state machine, permanently. The member still votes, acknowledges and applies entries. It refuses
+  // its own clients' proposals and read barriers with kNotReady, sends no snapshot, and transfers leadership away.
+  virtual void Quarantine() = 0;
+  virtual bool quarantined() const = 0;
+  // The state hash at the applied index and at some earlier ones, newest first. Empty while a snapshot is installed.
+  virtual std::vector<HashPoint> StateHashes() const = 0;
 
   virtual GroupStatus status() const = 0;
   // Parts of it, for who asks with every request.

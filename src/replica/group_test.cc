@@ -633,6 +633,27 @@ TEST_F(GroupTest, ALostKeyspaceIsFilledFromTheLeaderAlthoughTheLogIsGood) {
   EXPECT_EQ(victim.group().status().snapshots_installed, 1u);
 }
 
+TEST_F(GroupTest, QuarantinedLeaderStopsLeadingAndServingButStillVotes) {
+  Begin(3);
+  Fill(3);
+  Member& victim = *Leader();
+  victim.group().Quarantine();
+  std::optional<Fate> read, write;
+  victim.group().ReadBarrier(0, [&read](Fate fate) { read = fate; });
+  victim.group().Propose("refused", 0, [&write](const ProposeResult& result) { write = result.fate; });
+  RunUntil([&] { return read && write && Leader() != nullptr && Leader() != &victim; });
+  EXPECT_EQ(*read, Fate::kNotReady);
+  EXPECT_EQ(*write, Fate::kNotReady);
+
+  for (const std::uint64_t id : {1, 2, 3}) {
+    if (&Of(id) != &victim && &Of(id) != Leader()) Of(id).Crash();
+  }
+  write.reset();
+  Leader()->group().Propose("with its vote", 0, [&write](const ProposeResult& result) { write = result.fate; });
+  RunUntil([&write] { return write.has_value(); });
+  EXPECT_EQ(*write, Fate::kApplied);
+}
+
 TEST_F(GroupTest, ALostKeyspaceOfTheOnlyMemberIsReplayedOrNamesTheWayBack) {
   Begin(1);
   Fill(3);

@@ -20,6 +20,9 @@ class IdleGroup : public Group {
   void Wake() override {}
   void ReleaseAll() override {}
   void Abandon() override {}
+  void Quarantine() override {}
+  bool quarantined() const override { return false; }
+  std::vector<HashPoint> StateHashes() const override { return {}; }
   GroupStatus status() const override { return now; }
   const consensus::Leadership& leadership() const override { return now.leadership; }
   LogIndex decided() const override { return now.commit; }

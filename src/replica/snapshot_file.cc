@@ -153,7 +153,7 @@ std::string SnapshotWriter::Count(std::string part) {
 }
 
 SnapshotReader::SnapshotReader(SnapshotExpectation expected, bool keep_rows)
-    : expected_(expected), keep_rows_(keep_rows) {}
+    : expected_(expected), keep_rows_(keep_rows), content_(expected.content ? expected.content() : nullptr) {}
 
 Status SnapshotReader::Add(std::string_view bytes) {
   if (!failure_.ok()) return failure_;
@@ -290,6 +290,7 @@ Status SnapshotReader::ParseRows(std::string_view body, std::uint64_t at) {
     last_.table = table;
     last_.key = key;
     ++row_count_;
+    if (content_ != nullptr && content_failure_.ok()) content_failure_ = content_->Add(table, key, value);
     if (keep_rows_) rows_.push_back({table, std::string(key), Bytes::Copy(value)});
   }
   return r.ok() ? Status::Ok() : Damaged(at, "its rows do not decode");
@@ -318,6 +319,8 @@ Result<bool> SnapshotReader::ParseDigest() {
   digest_ = input.substr(0, kSnapshotDigestBytes);
   if (digest_ != sha_.Digest())
     return Damaged(parsed_offset(), "the SHA-256 there is not that of what stands before it");
+  RETURN_IF_ERROR(content_failure_);
+  if (content_ != nullptr) RETURN_IF_ERROR(content_->Finish(header_->state_hash));
   begin_ += kSnapshotDigestBytes;
   stage_ = Stage::kComplete;
   return true;

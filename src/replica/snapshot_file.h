@@ -80,10 +80,21 @@ class SnapshotWriter {
   std::uint64_t rows_ = 0;
 };
 
+// Checks that the rows of one snapshot are the state that its header names. The file's own checksums cannot show that:
+// they only prove that the file is what its writer wrote.
+class SnapshotContentCheck {
+ public:
+  virtual ~SnapshotContentCheck() = default;
+  virtual Status Add(std::uint8_t table, std::string_view key, std::string_view value) = 0;
+  virtual Status Finish(std::uint64_t state_hash) const = 0;
+};
+using MakeContentCheck = std::unique_ptr<SnapshotContentCheck> (*)();
+
 // What a reader insists on; empty = anything.
 struct SnapshotExpectation {
-  std::optional<ClusterId> cluster;
-  std::optional<GroupId> group;
+  std::optional<ClusterId> cluster = {};
+  std::optional<GroupId> group = {};
+  MakeContentCheck content = nullptr;
 };
 
 class SnapshotReader {
@@ -117,6 +128,8 @@ class SnapshotReader {
 
   const SnapshotExpectation expected_;
   const bool keep_rows_;
+  const std::unique_ptr<SnapshotContentCheck> content_;  // May be null.
+  Status content_failure_;  // Reported at the end, because damage to the file is the better explanation.
   Stage stage_ = Stage::kHeader;
   Status failure_;
   std::string buffer_;  // from begin_ on: not yet parsed

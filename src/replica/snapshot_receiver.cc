@@ -102,7 +102,8 @@ void SnapshotReceiver::OnMessage(ReplicaId from, const SnapshotOffer& message) {
 
 Status SnapshotReceiver::Open(ReplicaId from, const SnapshotOffer& offer) {
   Drop();
-  incoming_ = std::make_unique<Incoming>(from, offer, SnapshotExpectation{options_.cluster, options_.group});
+  incoming_ = std::make_unique<Incoming>(from, offer,
+                                         SnapshotExpectation{options_.cluster, options_.group, options_.content_check});
   const std::string path = SnapshotPartPath(offer.meta.id, options_.group);
   RETURN_IF_ERROR(RemoveIfThere(disk_, path));
   Result<std::unique_ptr<env::File>> file = disk_.Create(path);

@@ -35,6 +35,7 @@ struct SnapshotReceiverOptions {
   std::uint64_t buffer_bytes_max = 8 << 20;
   std::uint64_t keep_ns = 600'000'000'000;
   std::uint64_t ask_again_ns = 1'000'000'000;  // SnapshotWanted is said again when nothing happened for so long
+  MakeContentCheck content_check = nullptr;    // A snapshot that fails it is refused, and the core never hears of it.
 };
 
 class SnapshotReceiverHost {

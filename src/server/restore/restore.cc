@@ -16,6 +16,7 @@
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "fleet/copy_spec.h"
+#include "host/snapshot_check.h"
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_file.h"
 #include "server/directory/data_directory.h"
@@ -56,7 +57,7 @@ class FileRows {
   Status Walk(const Visit& visit) {
     std::ifstream input(path_, std::ios::binary);
     if (!input) return Status::NotFound(path_ + ": cannot be opened");
-    reader_.emplace();
+    reader_.emplace(replica::SnapshotExpectation{.content = host::MakeStateHashCheck});
     if (part_.offset != 0) input.seekg(static_cast<std::streamoff>(part_.offset));
     std::string piece(std::min(kReadBytes, part_.snapshot_bytes), '\0');
     for (;;) {
