@@ -12,11 +12,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/quantities.h"
 #include "cli/commands.h"
 #include "cli/connection.h"
 #include "cli/http_get.h"
 #include "cli/json.h"
 #include "cli/table.h"
+#include "server/health/diagnosis.h"
 
 namespace quorate::cli {
 namespace {
@@ -30,6 +32,7 @@ struct Report {
   Status hash_failure;
   std::string build;                                     // its version of Quorate; empty for an etcd
   std::vector<std::pair<std::string, double>> reactors;  // and the share of the last second that each was busy
+  std::vector<server::health::Vitals> vitals;  // Its own first, then those of its peers. Empty if it gives none.
 };
 
 // /version says it beside what etcd has there.
@@ -56,6 +59,14 @@ std::vector<std::pair<std::string, double>> AskReactors(const client::Endpoint& 
   return reactors;
 }
 
+std::vector<server::health::Vitals> AskVitals(const client::Endpoint& endpoint) {
+  const std::string answer = HttpGet(endpoint, "/vitals").value_or("");
+  const std::size_t end_of_headers = answer.find("\r\n\r\n");
+  if (end_of_headers == std::string::npos) return {};
+  return server::health::DecodeVitals(Trim(answer.substr(end_of_headers)))
+      .value_or(std::vector<server::health::Vitals>());
+}
+
 Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& arguments) {
   Report report;
   report.endpoint = endpoint;
@@ -69,7 +80,9 @@ Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& ar
   if (status.ok()) {
     report.status = *std::move(status);
     report.build = AskBuild(endpoint);
-    if (!report.build.empty()) report.reactors = AskReactors(endpoint);
+    if (report.build.empty()) return report;
+    report.reactors = AskReactors(endpoint);
+    report.vitals = AskVitals(endpoint);
   } else {
     report.failure = status.status();
   }
@@ -123,6 +136,31 @@ bool HashesAgree(const std::vector<Report>& reports) {
   return true;
 }
 
+// The members compare the whole state of every space among themselves. A quarantined member may not answer, but its
+// peers pass its report on.
+server::health::Findings Divergences(const std::vector<Report>& reports) {
+  std::map<ReplicaId, server::health::Vitals> by_member;
+  for (const Report& report : reports) {
+    for (const server::health::Vitals& vitals : report.vitals) by_member.emplace(vitals.id, vitals);
+    if (!report.vitals.empty()) by_member[report.vitals.front().id] = report.vitals.front();
+  }
+  server::health::Findings findings;
+  std::vector<server::health::Vitals> all;
+  all.reserve(by_member.size());
+  for (auto& [id, vitals] : by_member) all.push_back(std::move(vitals));
+  if (!all.empty()) server::health::CheckIntegrity(server::health::Picture(std::move(all)), &findings);
+  return findings;
+}
+
+std::string_view StateVerdict(const Report& report) {
+  if (report.vitals.empty()) return "unknown";
+  const server::health::Integrity& integrity = report.vitals.front().integrity;
+  if (integrity.quarantined > 0) return "quarantined";
+  if (integrity.differing > 0) return "differs";
+  if (report.vitals.front().seats.size() == 1) return "alone";
+  return integrity.agreed_index > 0 ? "agrees" : "unknown";
+}
+
 void PrintJson(const Report& report, const std::map<std::uint64_t, std::string>& names) {
   JsonObject line;
   line.Add("endpoint", report.endpoint.ToString()).Add("reachable", report.failure.ok());
@@ -144,6 +182,8 @@ void PrintJson(const Report& report, const std::map<std::uint64_t, std::string>&
       line.AddHex("hash", report.hash->hash()).Add("hash_revision", std::int64_t{report.hash->hash_revision()});
       line.Add("compact_revision", std::int64_t{report.hash->compact_revision()});
     }
+    line.Add("state", StateVerdict(report));
+    line.Add("state_agreed_index", report.vitals.empty() ? 0 : report.vitals.front().integrity.agreed_index);
     line.Add("quorate_version", report.build);
     std::vector<JsonObject> reactors;
     for (const auto& [reactor, busy] : report.reactors)
@@ -198,7 +238,8 @@ std::vector<std::string> Row(const Report& report, const std::map<std::uint64_t,
           Size(status.dbsize()) + (status.dbsizequota() > 0 ? " of " + Size(status.dbsizequota()) : ""),
           hash,
           report.build.empty() ? "none" : report.build,
-          Busy(report)};
+          Busy(report),
+          std::string(StateVerdict(report))};
 }
 
 }  // namespace
@@ -211,7 +252,7 @@ int RunStatus(const ConnectionArguments& arguments) {
   AskHashes(&reports);
   const std::map<std::uint64_t, std::string> names = AskNames(reports);
   Table table({"ENDPOINT", "NAME", "ID", "VERSION", "LEADER", "TERM", "REVISION", "COMMIT/APPLIED", "DB SIZE",
-               "HASH@REV", "QUORATE", "BUSY%"});
+               "HASH@REV", "QUORATE", "BUSY%", "STATE"});
   bool good = true;
   for (const Report& report : reports) {
     good = good && report.failure.ok();
@@ -242,6 +283,10 @@ int RunStatus(const ConnectionArguments& arguments) {
     std::fprintf(stderr, "quorate status: the members hold different content at the same revision\n");
     good = false;
   }
+  for (const server::health::Finding& finding : Divergences(reports)) {
+    std::fprintf(stderr, "quorate status: %s\n", finding.what.c_str());
+    good = false;
+  }
   return good ? kExitGood : kExitRefused;
 }
 
@@ -250,10 +295,10 @@ void AddStatus(CLI::App& app, Action* action) {
   CLI::App* status = app.add_subcommand("status", "Ask every endpoint how it is, side by side.");
   AddConnectionOptions(*status, arguments.get());
   status->footer(
-      "COMMIT/APPLIED are positions in the log; HASH@REV is the hash of the whole keyspace at a revision that all "
-      "have:\n"
-      "equal hashes mean equal content. VERSION is the etcd that a member speaks as, QUORATE its own. Exit status 1 "
-      "when an endpoint cannot be reached or hashes differ.\n"
+      "COMMIT/APPLIED are positions in the log. HASH@REV is the hash of etcd's keys at a revision that all have.\n"
+      "STATE is the result of the members' own comparison of all data in all spaces, which runs every second.\n"
+      "VERSION is the etcd that a member speaks as, QUORATE its own.\n"
+      "The exit status is 1 if an endpoint cannot be reached, or if members hold different data.\n"
       "BUSY% is how much of the last second each reactor ran: the home thread, then those of --reactors.\n"
       "Examples:\n"
       "  quorate status --endpoints 127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579\n"

@@ -48,6 +48,14 @@ Copy* Copies::Find(GroupId group) const {
   return found == running_.end() ? nullptr : found->second.get();
 }
 
+void Copies::Withdraw(GroupId group, Copy::Withdrawal why) {
+  Copy* copy = Find(group);
+  if (copy == nullptr || copy->withdrawal() >= why) return;
+  copy->strand().Recall();
+  copy->Withdraw(why);
+  for (CopiesObserver* observer : observers_) observer->OnWithdrawn(*copy);
+}
+
 // ---- following the table
 
 void Copies::Look() {

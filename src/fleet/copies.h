@@ -27,6 +27,8 @@ class CopiesObserver {
   virtual void OnApplied(Copy&) {}
   virtual void OnStirred(Copy&) {}
   virtual void OnReport(Copy&) {}  // of one that is lent
+  // The replica still runs, but must never serve a client again.
+  virtual void OnWithdrawn(Copy&) {}
   // Find knows it no more. Its proposals, barriers and reads are still answered; all else is to be let go now.
   virtual void OnCopyEnds(Copy&) {}
 };
@@ -54,6 +56,9 @@ class Copies final : private ChannelListener {
   // ---- for Lender
   void TellApplied(Copy& copy);
   void OnReport(GroupId group, const Copy::Figures& figures);
+
+  // Makes the local replica, if there is one, stop serving clients. They are sent to other replicas.
+  void Withdraw(GroupId group, Copy::Withdrawal why);
 
   Copy* Find(GroupId group) const;  // it may be lent
   const std::map<GroupId, std::unique_ptr<Copy>>& all() const { return running_; }

@@ -122,7 +122,12 @@ bool Copy::votes() const {
 }
 
 bool Copy::serves() const {
-  return votes() && !host_->group().installing();
+  return votes() && !host_->group().installing() && withdrawal_ == Withdrawal::kNone;
+}
+
+void Copy::Withdraw(Withdrawal why) {
+  withdrawal_ = why;
+  if (why == Withdrawal::kDiverged) host_->group().Quarantine();
 }
 
 bool Copy::leads() const {
@@ -198,13 +203,15 @@ Copy::Figures Copy::Look() const {
   return {{.group = spec_.group,
            .copy = spec_.self,
            .leads = leads(),
-           .votes = votes(),
+           .votes = serves(),
            .asleep = status.asleep,
            .alarmed = !machine.alarms().empty(),
            .term = status.leadership.ballot.number,
            .applied = status.applied,
            .revision = machine.revision(),
-           .size_bytes = machine.size_bytes()},
+           .size_bytes = machine.size_bytes(),
+           .trouble = withdrawal_ == Withdrawal::kDiverged ? "its state has diverged; run quorate doctor" : ""},
+          strand_->lent() ? LocalHashesOf(host_->group()) : LocalHashes(),
           host_->present().now(),
           machine.backlog_bytes(),
           RequestsIn(status),
@@ -215,6 +222,15 @@ Copy::Figures Copy::figures() const {
   Figures figures = strand_->lent() ? reported_ : Look();
   figures.load = load();
   return figures;
+}
+
+LocalHashes LocalHashesOf(const replica::Group& group) {
+  const consensus::Membership& members = group.membership();
+  return {group.StateHashes(), members.outgoing.empty() ? members.voters : std::vector<ReplicaId>()};
+}
+
+LocalHashes Copy::hashes() const {
+  return strand_->lent() ? reported_.hashes : LocalHashesOf(host_->group());
 }
 
 std::uint64_t Copy::backlog_bytes() const {

@@ -14,6 +14,7 @@
 #include "fleet/copy_links.h"
 #include "fleet/copy_log.h"
 #include "fleet/copy_spec.h"
+#include "fleet/hash_comparison.h"
 #include "fleet/report.h"
 #include "fleet/site.h"
 #include "fleet/steering.h"
@@ -22,12 +23,19 @@ namespace quorate::fleet {
 
 class Copy {
  public:
+  // Why a running replica serves no client.
+  enum class Withdrawal : std::uint8_t {
+    kNone,
+    kDeleted,   // A peer knows that the space was deleted, and this node's table does not yet.
+    kDiverged,  // See replica::Group::Quarantine.
+  };
   struct Sinks {
     std::function<void(Copy&)> on_applied;  // as host::Surroundings'
     std::function<void(Copy&)> on_stirred;  // at home, when stirred() becomes true
     Done on_damage;                         // of this copy's own state
   };
   struct Figures : CopyReport {
+    LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
     bool present = false;
     std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
   };
@@ -44,7 +52,7 @@ class Copy {
   std::int64_t quota_bytes() const { return quota_bytes_; }
 
   bool votes() const;   // as far as it knows: it is no newcomer that is still being taught
-  bool serves() const;  // and it is not loading a snapshot
+  bool serves() const;  // and it is neither loading a snapshot nor withdrawn
   bool leads() const;
   // For clients: the cluster is the group, and members are named by their nodes.
   coord::ClusterView view() const;
@@ -61,6 +69,7 @@ class Copy {
 
   // ---- at home, with the copy there
   void OnSilent(ReplicaId node);
+  void Withdraw(Withdrawal why);
   void Lend(env::Executor& reactor, std::function<void()> on_applied);  // which is called in the place of the sink
 
   // ---- at home. Of one that is lent, the figures are those of its last report
@@ -71,6 +80,8 @@ class Copy {
   void Hold(bool held) { held_.store(held, std::memory_order_relaxed); }  // its proposals wait
   void OnReport(const Figures& figures) { reported_ = figures; }
   Figures figures() const;
+  LocalHashes hashes() const;
+  Withdrawal withdrawal() const { return withdrawal_; }
   std::uint64_t size_bytes() const { return strand_->lent() ? reported_.size_bytes : host_->machine().size_bytes(); }
   std::uint64_t backlog_bytes() const;
   std::uint64_t requests() const;  // as RequestsOf, and all reads
@@ -103,10 +114,12 @@ class Copy {
   std::atomic<bool> held_ = false;
   bool keeping_ = false;
   bool kept_ = false;
+  Withdrawal withdrawal_ = Withdrawal::kNone;
   Figures reported_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
 std::uint64_t RequestsOf(host::GroupHost& host);  // entries and read barriers, since its start
+LocalHashes LocalHashesOf(const replica::Group& group);
 
 }  // namespace quorate::fleet

@@ -14,7 +14,7 @@ struct CopyReport {
   GroupId group;
   ReplicaId copy;
   bool leads = false;
-  bool votes = false;
+  bool votes = false;  // It is a voter, has loaded its state, and is not withdrawn.
   bool asleep = false;
   bool alarmed = false;
   std::uint64_t term = 0;
@@ -22,7 +22,7 @@ struct CopyReport {
   Revision revision = 0;
   std::uint64_t size_bytes = 0;
   std::uint64_t load = 0;    // entries and read barriers a second
-  std::string trouble = {};  // why it does not run
+  std::string trouble = {};  // why it does not run or serve
 };
 
 using Reports = std::map<GroupId, std::vector<CopyReport>>;

@@ -4,7 +4,7 @@
 // Owned by Fleet; the one listener of the node's transport. Thread rule: the home thread; spaces that are lent may ask
 // who the peers are, and whether they are heard.
 // Invariants:
-//  1. A node without spaces sends nothing by itself, so an older build never meets these frames.
+//  1. A node without spaces sends an older build only the first frame of ReplicaAuditor on each link.
 //  2. The answers to those questions change only after BeforeChange's function was called.
 #pragma once
 
@@ -28,7 +28,8 @@ enum class Channel : std::uint8_t {
   kRemote = 4,
   kTransactions = 5,
   kBackups = 6,
-  kDoors = 7
+  kDoors = 7,
+  kAudit = 8
 };
 
 class ChannelListener {

@@ -100,21 +100,27 @@ void Steering::ChangeMembers() {
   reconfiguration_.Tick(table);
 }
 
-// A copy acknowledges a snapshot when it has the file, which may yet take long to load, or fail its hash.
+// A replica acknowledges a snapshot when it has the file, which may take long to load. The old replicas stay until all
+// newcomers, and a majority of the wanted replicas, have loaded their state. The majority matters when a replica that
+// an earlier change has added is still loading.
 bool Steering::NewcomersHaveLoaded() {
-  std::vector<ReplicaId> newcomers = charter().wanted;
+  if (to_load_.reached || QUORATE_BUG(fleet_leaves_before_the_newcomer_has_loaded)) return true;
+  const std::vector<ReplicaId>& wanted = charter().wanted;
+  std::vector<ReplicaId> newcomers = wanted;
   if (const coord::Space* row = space()) {
     std::erase_if(newcomers, [row](ReplicaId copy) { return std::ranges::binary_search(row->voters, copy); });
   }
-  if (newcomers.empty() || to_load_.reached || QUORATE_BUG(fleet_leaves_before_the_newcomer_has_loaded)) return true;
   const GroupId group = copy_.spec().group;
-  site_.take_census(group, [group, newcomers, index = to_load_.index,
+  site_.take_census(group, [group, wanted, newcomers, index = to_load_.index,
                             done = Await([this] { to_load_.reached = true; })](Reports reports) {
-    const auto has_loaded = [&](const CopyReport& one) {
-      return one.applied >= index && std::ranges::binary_search(newcomers, one.copy);
+    const auto has_loaded = [&](ReplicaId copy) {
+      return std::ranges::any_of(reports[group], [&](const CopyReport& one) {
+        return one.copy == copy && one.applied >= index && one.trouble.empty();
+      });
     };
-    const bool all = std::ranges::count_if(reports[group], has_loaded) == std::ssize(newcomers);
-    done(all ? Status() : Status::Unavailable("a newcomer has not loaded its state"));
+    const bool enough = std::ranges::all_of(newcomers, has_loaded) &&
+                        2 * std::ranges::count_if(wanted, has_loaded) > std::ssize(wanted);
+    done(enough ? Status() : Status::Unavailable("a newcomer has not loaded its state"));
   });
   return false;
 }

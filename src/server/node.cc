@@ -104,8 +104,7 @@ class Node {
       if (parts_.on_signal) parts_.on_signal(signal);
       manager_.Stopping();
       stopping.emplace(manager_);
-      serving_.EndDrivers();
-      Stop();
+      if (!std::exchange(restarts_, false)) Stop();
     });
     serving_.Announce();
     leader_report_->Look(clock_.MonotonicNs());
@@ -123,16 +122,29 @@ class Node {
 
   // It was set back, and is to start again, as a newcomer.
   bool returns() const { return returns_; }
+  // Its state has diverged, and it is to start again in quarantine.
+  bool restarts() const { return restarts_; }
   bool dismissed() const { return returns_ || leaving_; }
 
  private:
   void Stop() {
+    stopping_ = true;
+    serving_.EndDrivers();
     const std::uint64_t patience_ns = 2 * config_.election_ns;  // as long as an election may take
     spaces_->fleet().copies().Stop(patience_ns, [this, patience_ns] {
       host_->Stop(patience_ns, [this](const Status& status) {
         if (!status.ok()) LogWarn("the keyspace was not flushed: " + status.message());
         executor_.Stop();
       });
+    });
+  }
+
+  void RestartInQuarantine(const Status& marked) {
+    if (!marked.ok()) return Fail({marked.code(), "the quarantine could not be recorded: " + marked.message()});
+    executor_.Post([this] {
+      if (stopping_) return;
+      restarts_ = true;
+      Stop();
     });
   }
 
@@ -295,7 +307,10 @@ class Node {
     if (!files.ok()) return files.status();
     store_ = *std::move(files);
     Result<std::unique_ptr<store::Engine>> engine = store_->Open(GroupId(1), log_->first(GroupId(1)));
-    if (!engine.ok()) return engine.status();
+    if (!engine.ok()) {
+      store_.reset();
+      return engine.status();
+    }
     engine_ = *std::move(engine);
     coord::MachineOptions options;
     options.memory_bytes = config_.memory_bytes - config_.memory_bytes / kEngineCacheShare;
@@ -361,8 +376,9 @@ class Node {
         host::GroupHost::Start(options, services.Whole(), around, std::move(opened_));
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
-    spaces_.emplace(spaces::FleetNode::Parts{config_, services, *store_, random_, *host_, edges_ > 0}, options,
-                    around.open_etcd_file);
+    spaces_.emplace(spaces::FleetNode::Parts{config_, services, *store_, random_, *host_, edges_ > 0,
+                                             std::bind_front(&Node::RestartInQuarantine, this)},
+                    options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
     RETURN_IF_ERROR(serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
@@ -436,6 +452,7 @@ class Node {
     relocation_->Tick();
     spaces_->fleet().Tick();
     spaces_->backups().Tick();
+    spaces_->integrity().Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->Keep();
@@ -483,6 +500,8 @@ class Node {
   Status failure_;
   bool leaving_ = false;
   bool returns_ = false;
+  bool stopping_ = false;
+  bool restarts_ = false;
   env::AsioExecutor executor_;
   env::PosixClock clock_;
   env::OsRandom random_;
@@ -525,7 +544,7 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
       parts.on_dismissed();
       return ended;
     }
-    if (!node.returns()) return ended;
+    if (!node.returns() && !(node.restarts() && ended.ok())) return ended;
   }
 }
 

@@ -11,6 +11,13 @@
 #include "fleet/remote/space_backend.h"
 
 namespace quorate::fleet {
+namespace {
+
+// After a start, names are resolved only from a current table for this long. Then a node that has no leader falls back
+// to its own table, so that serializable reads work without a quorum.
+constexpr std::uint64_t kCurrentTableWaitNs = 2'000'000'000;
+
+}  // namespace
 
 class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObserver {
  public:
@@ -45,6 +52,7 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
 
   remote::Commons commons;
   std::map<GroupId, remote::SpaceBackend> spaces;  // that are in use
+  const std::uint64_t started_ns = commons.site.now_ns();
   remote::Lender lender{commons, std::bind_front(&Parts::Open, this)};
 
  private:
@@ -110,6 +118,7 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
     lender.Notice(copy);
     TickLater();
   }
+  void OnWithdrawn(Copy& copy) override { OnCopyEnds(copy); }
   void OnCopyEnds(Copy& copy) override {
     if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnCopyEnds();
   }
@@ -130,11 +139,22 @@ void Backends::Resolve(const std::string& name, std::function<void(Result<GroupI
     if (row->phase > coord::Space::Phase::kServing) return coord::errors::SpaceDeleted();
     return row->group;
   };
-  if (const Result<GroupId> known = look(); known.ok()) return done(known);
-  site.first_group.backend().ReadBarrier(
-      {}, [look, done = std::move(done), alive = std::weak_ptr(parts_->commons.alive)](const Status& passed) {
-        if (!alive.expired()) done(passed.ok() ? look() : coord::errors::NoLeader());
-      });
+  // The name may have been given to a new space while this node was away.
+  const auto usable = [&copies = parts_->commons.copies](const Result<GroupId>& group) {
+    const Copy* copy = group.ok() ? copies.Find(*group) : nullptr;
+    return group.ok() && (copy == nullptr || copy->withdrawal() != Copy::Withdrawal::kDeleted);
+  };
+  coord::RequestContext context;
+  if (const Result<GroupId> known = look(); usable(known)) {
+    context.deadline_ns = parts_->started_ns + kCurrentTableWaitNs;
+    if (site.TableIsOfThisLife() || site.now_ns() >= context.deadline_ns) return done(known);
+  }
+  site.first_group.backend().ReadBarrier(context, [look, usable, done = std::move(done),
+                                                   alive = std::weak_ptr(parts_->commons.alive)](const Status& passed) {
+    if (alive.expired()) return;
+    const Result<GroupId> group = look();
+    done(passed.ok() || usable(group) ? group : coord::errors::NoLeader());
+  });
 }
 
 std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {

@@ -26,6 +26,11 @@ std::string ReadWhole(env::Disk& disk, const std::string& path) {
   return content.ok() ? *std::move(content) : "";
 }
 
+std::string DivergedMarker(GroupId group, ReplicaId replica) {
+  return std::string(Keyspace::kDirectory) + "/diverged-" + std::to_string(group.value) + "-" +
+         std::to_string(replica.value);
+}
+
 }  // namespace
 
 Status Keyspace::Open(const std::function<Status()>& open) {
@@ -49,6 +54,16 @@ Status Keyspace::MarkDamaged(const Status& why) {
   return Status::DataLoss("the keyspace is damaged: " + why.message() +
                           ". The log is whole: start this member again, and it moves the damaged keyspace aside and "
                           "builds a new one from its log or from the leader's state");
+}
+
+Status Keyspace::MarkDiverged(GroupId group, ReplicaId replica, const std::string& why) {
+  RETURN_IF_ERROR(WriteDurably(disk_, DivergedMarker(group, replica), why));
+  return disk_.SyncDirectory(kDirectory);
+}
+
+std::optional<std::string> Keyspace::WhyDiverged(GroupId group, ReplicaId replica) const {
+  const std::string path = DivergedMarker(group, replica);
+  return disk_.Exists(path) ? std::optional(ReadWhole(disk_, path)) : std::nullopt;
 }
 
 Status Keyspace::MoveAsideIfMarked() {

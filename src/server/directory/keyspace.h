@@ -1,7 +1,6 @@
 // Keyspace: the keyspace's directory, and what becomes of a damaged one under a good log.
 //
-// Used by Node at start and when the engine reports damage. Thread rule: blocking; the reactor's thread, at start and
-// at the end only.
+// Used at start, when the engine reports damage, and when a replica has diverged. All methods block the main thread.
 //
 // The log is what a member must not lose; the keyspace is made from it. So a keyspace that does not open, or that was
 // found damaged while running (a marker says so), is moved to keyspace.damaged-<n> and an empty one takes its place.
@@ -12,8 +11,10 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 
+#include "base/ids.h"
 #include "base/result.h"
 #include "env/disk.h"
 
@@ -31,6 +32,10 @@ class Keyspace {
   Status Open(const std::function<Status()>& open);
   // The engine met damage: the next start moves the keyspace aside. Returns what to stop with.
   Status MarkDamaged(const Status& why);
+  // Records durably that a replica has diverged. The record lies in the keyspace directory and is moved aside with it.
+  Status MarkDiverged(GroupId group, ReplicaId replica, const std::string& why);
+  // Returns what MarkDiverged has recorded, if anything.
+  std::optional<std::string> WhyDiverged(GroupId group, ReplicaId replica) const;
   const std::string& moved_to() const { return moved_to_; }  // by Open; empty = nowhere
 
  private:

@@ -55,6 +55,7 @@ Findings Diagnose(const Picture& picture, std::int64_t backup_age_seconds) {
   Findings findings;
   CheckQuorum(picture, &findings);
   for (const Vitals& member : picture.heard()) CheckMember(member, &findings);
+  CheckIntegrity(picture, &findings);
   CheckCluster(picture, backup_age_seconds, &findings);
   SortWorstFirst(&findings);
   return findings;

@@ -46,6 +46,8 @@ Findings Diagnose(const Picture& picture, std::int64_t backup_age_seconds = kBac
 void CheckQuorum(const Picture& picture, Findings* out);
 // member_checks.cc: disk, certificates, lag and limits of one member. What is not known of it is left at its default.
 void CheckMember(const Vitals& member, Findings* out);
+// integrity_checks.cc: replicas that have diverged.
+void CheckIntegrity(const Picture& picture, Findings* out);
 // cluster_checks.cc: data, backups, clocks, versions, and how the members are laid out.
 void CheckCluster(const Picture& picture, std::int64_t backup_age_seconds, Findings* out);
 

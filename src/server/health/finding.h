@@ -23,6 +23,7 @@ std::string_view SeverityName(Severity severity);
 enum class Check : std::uint8_t {
   kClusters,
   kDirectory,
+  kDiverged,
   kCertificate,
   kDiskFull,
   kQuorum,

@@ -187,6 +187,7 @@ Vitals Pulse::Own() const {
   const std::vector<std::string> ports = sources_.port_troubles();
   own.ports_failing = std::ssize(ports);
   if (!ports.empty()) own.port_trouble = ports.front();
+  own.integrity = sources_.integrity();
   return own;
 }
 

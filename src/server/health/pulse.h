@@ -44,6 +44,7 @@ class Pulse {
     std::size_t connections_max = 0;
     std::function<bool()> disk_full;
     std::function<std::vector<std::string>()> port_troubles;
+    std::function<Integrity()> integrity;
   };
 
   explicit Pulse(Sources sources);

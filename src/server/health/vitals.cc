@@ -41,6 +41,19 @@ void EachField(Of<Room> auto& of, auto visit) {
   visit("size_bytes", of.size_bytes);
 }
 
+void EachField(Of<Divergence> auto& of, auto visit) {
+  visit("space", of.space);
+  visit("quarantined", of.quarantined);
+  visit("what", of.what);
+}
+
+void EachField(Of<Integrity> auto& of, auto visit) {
+  visit("agreed_index", of.agreed_index);
+  visit("quarantined", of.quarantined);
+  visit("differing", of.differing);
+  visit("examples", of.examples);
+}
+
 void EachField(Of<Vitals> auto& of, auto visit) {
   visit("cluster", of.cluster);
   visit("id", of.id);
@@ -85,6 +98,7 @@ void EachField(Of<Vitals> auto& of, auto visit) {
   visit("ports_failing", of.ports_failing);
   visit("port_trouble", of.port_trouble);
   visit("certificates", of.certificates);
+  visit("integrity", of.integrity);
 }
 
 template <class T>
@@ -162,6 +176,9 @@ std::optional<std::vector<Vitals>> DecodeVitals(std::string_view text) {
 void WithholdPlaces(Vitals* vitals) {
   vitals->data_dir.clear();
   vitals->port_trouble.clear();
+  for (Divergence& divergence : vitals->integrity.examples) {
+    if (divergence.space != "default") divergence.space.clear();
+  }
   for (Seat& seat : vitals->seats) seat.peer_url = seat.client_url = seat.trouble = "";
   for (Certificate& certificate : vitals->certificates) {
     certificate.file.clear();

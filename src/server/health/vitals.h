@@ -44,6 +44,20 @@ struct Room {
   std::int64_t size_bytes = 0;  // 0: not known
 };
 
+// A local replica whose state hash differs from that of other replicas.
+struct Divergence {
+  std::string space;
+  bool quarantined = false;
+  std::string what;  // "its state at entry 7 differs from that of n1 and n2"
+};
+
+struct Integrity {
+  std::int64_t agreed_index = 0;  // The newest index at which a peer had this member's hash of the space default.
+  std::int64_t quarantined = 0;   // Local replicas.
+  std::int64_t differing = 0;     // Local replicas that differ from a peer's and are not quarantined.
+  std::vector<Divergence> examples;
+};
+
 struct Vitals {
   ClusterId cluster;
   ReplicaId id;
@@ -91,6 +105,7 @@ struct Vitals {
   std::int64_t ports_failing = 0;  // of spaces
   std::string port_trouble;        // of the first of them
   std::vector<Certificate> certificates;
+  Integrity integrity;
 
   const Seat* SeatOf(ReplicaId member) const;  // null: none
   bool Reaches(ReplicaId member) const;

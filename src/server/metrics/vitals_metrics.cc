@@ -18,6 +18,10 @@ void AddVitalsMetrics(const health::Vitals& own, Exposition* out) {
   gauge("quorate_connections_max", "client connections that this member takes", own.connections_max);
   gauge("quorate_disk_full", "1 while writes are refused for want of room on the disk", own.disk_full);
   gauge("quorate_disk_sync_waiting_seconds", "so long the sync that is under way has taken", own.sync_waits_ms / 1e3);
+  gauge("quorate_replicas_quarantined", "local replicas that serve no client because a majority has another state",
+        own.integrity.quarantined);
+  gauge("quorate_replicas_differing", "other local replicas whose state hash differs from that of a peer",
+        own.integrity.differing);
   if (own.disk.size_bytes > 0) {
     gauge("quorate_disk_free_bytes", "on the data directory's file system", own.disk.free_bytes);
     gauge("quorate_disk_size_bytes", "of the data directory's file system", own.disk.size_bytes);

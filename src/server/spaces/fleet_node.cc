@@ -33,6 +33,7 @@ FleetNode::FleetNode(const Parts& parts, const host::HostOptions& like, host::Op
 Status FleetNode::Open() {
   const std::uint64_t began_ns = parts_.node.clock.MonotonicNs();
   RETURN_IF_ERROR(fleet_.copies().Open());
+  integrity_.RestoreQuarantines();
   if (fleet_.copies().all().empty()) return Status::Ok();
   LogInfo("copies of spaces that are open: " + std::to_string(fleet_.copies().all().size()) + ", in " +
           std::to_string((parts_.node.clock.MonotonicNs() - began_ns) / 1'000'000) + " ms");

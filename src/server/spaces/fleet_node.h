@@ -8,6 +8,7 @@
 #include "fleet/txn/transactions.h"
 #include "server/config/config.h"
 #include "server/spaces/backup/backups.h"
+#include "server/spaces/integrity.h"
 #include "server/spaces/overview.h"
 #include "server/spaces/service.h"
 
@@ -22,6 +23,7 @@ class FleetNode {
     env::Random& random;
     host::GroupHost& first_group;
     bool has_reactors = false;
+    std::function<void(const Status&)> restart;  // See IntegrityGuard.
   };
   // `like`: what group 1 was started with.
   FleetNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file);
@@ -32,6 +34,7 @@ class FleetNode {
   fleet::Transactions& transactions() { return transactions_; }
   Backups& backups() { return *backups_; }
   Overview& overview() { return overview_; }
+  IntegrityGuard& integrity() { return integrity_; }
 
  private:
   const Parts parts_;
@@ -39,6 +42,7 @@ class FleetNode {
   fleet::Backends backends_{fleet_};
   fleet::Transactions transactions_{fleet_, backends_};
   Overview overview_{fleet_};
+  IntegrityGuard integrity_{fleet_, parts_.restart};
   Service service_{parts_.config, fleet_};
   const std::unique_ptr<Backups> backups_ = Backups::Make(fleet_, service_, transactions_);
 };

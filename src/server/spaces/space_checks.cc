@@ -34,7 +34,7 @@ constexpr Ailment kAilments[] = {
     {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.alarmed(); }, "an alarm refuses writes",
      "Compact it, or raise its quota with quorate space update; then", "quorate alarm disarm --space "},
     {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasCopyThatIs(space, "broken"); },
-     "a copy does not open", "A damaged one is made anew if the others are a majority; see why",
+     "a copy does not open, or has diverged", "A damaged one is made anew if the others are a majority; see why",
      "quorate space describe "},
     {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasCopyThatIs(space, "unreachable"); },
      "a copy is missing", "Start its node, or add one that can take the copy", "quorate space describe "},

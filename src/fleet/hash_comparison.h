@@ -1,0 +1,36 @@
+// Decides from the state hashes of a group's replicas whether the local replica has diverged. Plain values and a pure
+// function; ReplicaAuditor collects the hashes.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "base/ids.h"
+#include "replica/hash_history.h"
+
+namespace quorate::fleet {
+
+struct LocalHashes {
+  std::vector<replica::HashPoint> points;  // Newest first. Empty while the replica loads a snapshot.
+  std::vector<ReplicaId> voters;           // Empty while the voters change.
+};
+
+struct PeerHashes {
+  ReplicaId replica;
+  bool same_build = false;
+  std::vector<replica::HashPoint> points;
+};
+
+struct HashComparison {
+  LogIndex agreed;                   // The newest index at which a peer has the local hash; 0 if there is none.
+  LogIndex differs;                  // The newest index at which a peer has another hash; 0 if there is none.
+  std::vector<ReplicaId> different;  // The nodes of the peers that have another hash.
+  // A majority of all voters run this build and agree on a hash that the local replica does not have.
+  bool outvoted = false;
+};
+
+// `peers` is keyed by node. Each peer is compared at the newest index that it shares with the local replica.
+HashComparison CompareHashes(const LocalHashes& local, const std::map<ReplicaId, PeerHashes>& peers);
+
+}  // namespace quorate::fleet

@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+"""A node never serves data that differs from the cluster's: diverged replicas, incomplete snapshots and reused names of spaces."""
+import hashlib
+import json
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+
+from fleet import PATIENCE_SECONDS, QUORATE, CommandFailed, Fleet, b64, free_ports, run, wait_for
+from damage_test import crc32c
+
+
+def stop(members):
+    for member in members:
+        member.kill(signal.SIGTERM)
+
+
+def start(fleet, members=None):
+    for member in members or fleet.members:
+        member.start(*getattr(member, "ports", ()))
+
+
+def diverge(fleet, space, write):
+    """Gives the last node a keyspace from another history, in which write(fleet, "wrong") took the place of write(fleet, "right").
+    That keyspace passes its own checksums. The other history begins from a copy of all data directories. Leaves the last node stopped."""
+    victim = fleet.members[-1]
+    stop(fleet.members)
+    for member in fleet.members:
+        shutil.copytree(member.data_dir, f"{member.data_dir}.fork")
+    start(fleet)
+    write(fleet, "wrong")
+    fleet.get(space, "any", at=victim)
+    victim.kill(signal.SIGTERM)
+    shutil.move(victim.data_dir / "keyspace", fleet.directory / "wrong")
+    for member in fleet.running():
+        member.kill()
+    for member in fleet.members:
+        shutil.rmtree(member.data_dir)
+        shutil.move(f"{member.data_dir}.fork", member.data_dir)
+    start(fleet)
+    write(fleet, "right")
+    for number in range(30):  # The log must reach as far as the foreign keyspace does.
+        fleet.put(space, "padding", str(number))
+    for _ in range(4 if space else 0):  # The entries of new leaders lengthen the system group's log and leave its state alone.
+        leader = fleet.leader()
+        successor = next(member for member in fleet.members if member is not leader)
+        fleet.etcdctl("move-leader", successor.status()["id"], endpoints=leader.etcd, check=False)
+    for name in {space, None}:
+        fleet.get(name, "any", at=victim)
+    victim.kill(signal.SIGTERM)
+    shutil.rmtree(victim.data_dir / "keyspace")
+    shutil.move(fleet.directory / "wrong", victim.data_dir / "keyspace")
+    return victim
+
+
+def doctor(fleet):
+    return [finding for finding in json.loads(fleet.quorate("doctor", "--json", check=False).stdout)["findings"] if finding["check"] == "diverged"]
+
+
+def refuses_connections(address):
+    host, port = address.split(":")
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) != 0
+
+
+def consul_put(fleet, value):
+    url = f"http://{fleet.members[0].consul}/v1/kv/key"
+    wait_for("a put at Consul's port", lambda: subprocess.run(["curl", "-sf", "-XPUT", "-d", value, url], capture_output=True, check=True))
+
+
+def a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt():
+    with Fleet(3, start=False) as fleet:
+        for member in fleet.members:
+            member.consul, member.zookeeper = (f"127.0.0.1:{port}" for port in free_ports(2))
+            member.ports = ("--listen-consul", member.consul, "--listen-zookeeper", member.zookeeper)
+        start(fleet)
+        fleet.wait_healthy()
+        consul_put(fleet, "first")
+        victim = diverge(fleet, None, consul_put)  # etcd's keys, and so HASH@REV, do not show it
+        for _ in range(2):  # The quarantine outlasts a restart.
+            start(fleet, [victim])
+            wait_for("the quarantine", lambda: victim.metric("quorate_replicas_quarantined") == 1)
+            for address in (victim.etcd, victim.consul, victim.zookeeper):
+                wait_for(f"{address} to be closed", lambda: refuses_connections(address))
+            victim.kill()
+        start(fleet, [victim])
+        finding, = wait_for("the doctor to name it", lambda: [one for one in doctor(fleet) if "serves no client" in one["what"]])
+        assert finding["severity"] == "critical" and finding["member"] == "n3" and "n1 and n2" in finding["what"], finding
+        status = fleet.quorate("status", at=fleet.members[0], check=False)
+        assert status.returncode == 1 and "space default on n3 has diverged" in status.stderr, status
+        through_admin = subprocess.run(["curl", "-s", f"http://{victim.admin}/v3/kv/range", "-d", '{"key":"AA==","serializable":true}'],
+                                       capture_output=True, text=True).stdout
+        assert "quarantined" in through_admin, through_admin
+
+        # Its vote still counts, and it does not keep leading.
+        first, second = fleet.members[:2]
+        first.kill()
+        fleet.put(None, "with", "its vote", at=second)
+        wait_for("the healthy member to lead", lambda: second.metric("quorate_is_leader"))
+        start(fleet, [first])
+
+        victim.kill(signal.SIGTERM)
+        subprocess.run(finding["mend"][0]["command"], shell=True, check=True)
+        start(fleet, [victim])
+        fleet.wait_healthy()
+        assert subprocess.run(["curl", "-sf", f"http://{victim.consul}/v1/kv/key?raw"], capture_output=True, text=True).stdout == "right"
+        wait_for("all to agree", lambda: [member.status()["state"] for member in fleet.members] == ["agrees"] * 3)
+        assert not doctor(fleet) and (victim.data_dir / "keyspace.diverged/db").exists()
+
+
+def a_diverged_replica_of_a_space_is_quarantined_and_its_node_forwards_clients():
+    with Fleet(3) as fleet:
+        fleet.create("shop")
+        victim = diverge(fleet, "shop", lambda fleet, value: fleet.put("shop", "key", value))
+        start(fleet, [victim])
+        wait_for("the doctor to name it", lambda: any("space shop on n3 has diverged" in one["what"] for one in doctor(fleet)))
+        found = wait_for("a read", lambda: fleet.call("kv/range", {"key": b64("key"), "serializable": True}, "shop", victim))
+        assert found["kvs"][0]["value"] == b64("right"), found
+        assert fleet.describe("shop")["state"] == "degraded"
+        fleet.put(None, "default", "is served", at=victim)
+        fleet.quorate("space", "update", "shop", "--copies", "2", "--on", "n1,n2")
+        fleet.wait_serving("shop", on=["n1", "n2"])
+        wait_for("the finding to go with the replica", lambda: not doctor(fleet))
+
+
+def without_a_majority_a_difference_is_only_reported():
+    with Fleet(2) as fleet:
+        fleet.put(None, "key", "first")
+        victim = diverge(fleet, None, lambda fleet, value: fleet.put(None, "key", value))
+        start(fleet, [victim])
+        finding, = wait_for("the finding", lambda: doctor(fleet))
+        assert finding["severity"] == "critical" and "all still serve" in finding["what"], finding
+        for member in fleet.members:
+            wait_for("its report", lambda: member.status()["state"] == "differs")
+            assert member.metric("quorate_replicas_quarantined") == 0 and member.metric("quorate_replicas_differing") == 1
+            fleet.put(None, "still", "served", at=member)
+
+
+def with_another_state_hash(snapshot):
+    """The same file with valid checksums, but with a state hash that its rows do not have (docs/disk-format.md)."""
+    data = bytearray(snapshot)
+    end = struct.unpack_from("<I", data, 8)[0] - 4
+    data[end - 9 - 1] ^= 1  # The hash ends before the time, which takes nine bytes.
+    data[end:end + 4] = crc32c(data[:end])
+    data[-32:] = hashlib.sha256(data[:-32]).digest()
+    return bytes(data)
+
+
+def a_snapshot_whose_rows_lack_its_state_hash_is_not_restored():
+    with Fleet(1) as fleet:
+        fleet.put(None, "key", "value")
+        path = fleet.directory / "backup.snap"
+        fleet.quorate("snapshot", "save", path)
+        path.write_bytes(with_another_state_hash(path.read_bytes()))
+        target = fleet.directory / "restored"
+        for command in (["restore", path, "--data-dir", target], ["status", path], ["verify", path]):
+            done = subprocess.run([QUORATE, "snapshot", *map(str, command)], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+            assert done.returncode != 0 and "state hash" in done.stderr, done
+        assert not target.exists()
+        done = fleet.quorate("space", "restore", "copy", path, check=False)
+        assert done.returncode != 0 and "state hash" in done.stderr, done
+
+
+def stale_read(fleet, member):
+    try:
+        return fleet.call("kv/range", {"key": b64("key"), "serializable": True}, "shop", member).get("kvs", [{}])[0].get("value")
+    except (CommandFailed, OSError):
+        return None
+
+
+def a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name():
+    with Fleet(5) as fleet:
+        first, *others, away = fleet.members
+        fleet.create("shop", "--on", "n1,n2,n5")
+        fleet.put("shop", "key", "old")
+        assert fleet.get("shop", "key", at=away) == "old"
+        away.kill(signal.SIGTERM)
+        fleet.quorate("space", "delete", "shop", "--confirm", "shop")
+        wait_for("the name to be free", lambda: fleet.quorate("space", "create", "shop", "--copies", "1", "--on", "n1"))
+        fleet.put("shop", "key", "new", at=first)
+
+        # It reaches one node that knows of the deletion, and no leader from which it could catch up.
+        for member in others:
+            member.kill()
+        away.start()
+        wait_for("the link", lambda: away.metric("quorate_peer_links") == 1)
+        for _ in range(2):
+            assert stale_read(fleet, away) != b64("old")
+
+        start(fleet, others)
+        seen = []
+        wait_for("the new space", lambda: seen.append(stale_read(fleet, away)) or seen[-1] == b64("new"))
+        assert b64("old") not in seen
+
+
+if __name__ == "__main__":
+    run([a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt,
+         a_diverged_replica_of_a_space_is_quarantined_and_its_node_forwards_clients, without_a_majority_a_difference_is_only_reported,
+         a_snapshot_whose_rows_lack_its_state_hash_is_not_restored, a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name])
