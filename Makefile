@@ -1,5 +1,5 @@
 # The commands of this project. `make run` and `make test` work on a fresh Debian 12 with git and make, as root.
-.PHONY: help build run install package image test check format bench test-sanitize test-full fuzz sim-long clean
+.PHONY: help build run install package image test check format bench test-sanitize test-full test-parts fuzz sim-long clean
 MAKEFLAGS += --no-print-directory
 
 help:
@@ -12,10 +12,11 @@ help:
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
 	@echo "make format         rewrite the sources in the house format"
 	@echo "make bench          Quorate and etcd, and the three protocols, side by side; writes docs/PERFORMANCE.md's tables"
-	@echo "make test-sanitize  the tests under asan+ubsan, then tsan"
+	@echo "make test-sanitize  unit tests and real processes under asan+ubsan and under tsan; PART=name: one part"
 	@echo "make fuzz           hostile bytes for every decoder until Ctrl-C; FUZZ_SECONDS=600 make fuzz: so long for each"
 	@echo "make sim-long       the simulator until Ctrl-C; a report in build/sim-long, and failure if a rare branch was never reached"
-	@echo "make test-full      the whole matrices: many seeds, every bug searched for, long crash loops; SECONDS=3600: transactions for so long"
+	@echo "make test-full      the whole matrices: many seeds, every bug searched for, long crash loops; PART=name: one part"
+	@echo "make test-parts     list the parts of test-full and test-sanitize"
 
 packages-%:
 	@tools/install-packages $*
@@ -39,23 +40,26 @@ package: build
 image: build packages-image
 	@tools/make-image
 
-test test-full: packages-zookeeper packages-zookeeper-clients
+test test-full test-sanitize: packages-zookeeper packages-zookeeper-clients
 test-full: packages-zookeeper-users
-test test-full bench: packages-consul
-test test-full bench: packages-dns
+test test-full test-sanitize bench: packages-consul
+test test-full test-sanitize bench: packages-dns
 test-full: packages-consul-users packages-resolvers
 
 test: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests
 
 test-full: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
-	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full
+	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full $(PART)
 
 test test-full: packages-monitoring
 test-full: packages-kubernetes
 
-test-sanitize: packages-build packages-test
-	@tools/run-tests --sanitize
+test-sanitize: packages-build packages-test packages-databases packages-npm packages-peers
+	@tools/run-tests --sanitize $(PART)
+
+test-parts:
+	@tools/run-tests --list
 
 check: packages-build packages-check
 	@tools/check

@@ -14,8 +14,10 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "process"))
+sys.path.insert(0, str(HERE.parent / "compat/npm"))
 
-from cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, run, wait_for  # noqa: E402
+import npm_test  # noqa: E402
+from cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, Skipped, run, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("QUORATE_BUILD", pathlib.Path(QUORATE).parent))
 WORK = ROOT / "build/client_library"
@@ -94,19 +96,24 @@ def a_program_that_fetches_the_library_survives_the_death_of_its_member():
         assert output == "all, and the lock went from the first to the second\n", output
 
 
-def the_page_s_scripts_run():
-    interpreters = [(sys.executable, "python")]
-    packages = ROOT / "build/compat-npm/node_modules"  # of compat.npm
-    if shutil.which("node") and (packages / "etcd3").exists():
-        interpreters.append(("node", "js"))
+def run_script(interpreter, language):
     with Cluster(3) as cluster:
-        for interpreter, language in interpreters:
-            script = page(language)[0]
-            for port, member in zip((2379, 2479, 2579), cluster.members):
-                script = script.replace(f"127.0.0.1:{port}", member.etcd)
-            assert done(interpreter, "-", input=script, env={**os.environ, "NODE_PATH": str(packages)}) == "hello\n", language
+        script = page(language)[0]
+        for port, member in zip((2379, 2479, 2579), cluster.members):
+            script = script.replace(f"127.0.0.1:{port}", member.etcd)
+        assert done(interpreter, "-", input=script, env={**os.environ, "NODE_PATH": str(npm_test.INSTALLED / "node_modules")}) == "hello\n"
+
+
+def the_page_s_python_script_runs():
+    run_script(sys.executable, "python")
+
+
+def the_page_s_javascript_script_runs():
+    if not npm_test.install():
+        raise Skipped("there is no node, or no registry")
+    run_script("node", "js")
 
 
 if __name__ == "__main__":
     run([the_page_s_program_runs_with_the_installed_library, a_program_that_fetches_the_library_survives_the_death_of_its_member,
-         the_page_s_scripts_run])
+         the_page_s_python_script_runs, the_page_s_javascript_script_runs])

@@ -44,7 +44,7 @@ def the_python_client():
 
 def the_client_of_npm():
     if not npm_test.install():
-        return print("skip  the_client_of_npm: it cannot be installed")
+        raise cluster.Skipped("it cannot be installed")
     with datacenter() as servers:
         subprocess.run(["node", HERE / "client.js", *servers.members[0].address.split(":")], check=True, timeout=PATIENCE_SECONDS,
                        env={**os.environ, "NODE_PATH": str(npm_test.INSTALLED / "node_modules")})
@@ -59,7 +59,7 @@ def prometheus_follows_services():
         wait_for(f"the targets {expected}", lambda: targets() == expected)
 
     if not PROMETHEUS.exists():
-        return print("skip  prometheus_follows_services: tools/install-packages consul-users")
+        raise cluster.Skipped("tools/install-packages consul-users")
 
     with datacenter() as servers:
         member, web = servers.members[0], f"127.0.0.1:{free_ports(1)[0]}"

@@ -5,7 +5,7 @@ import ipaddress
 import random
 import socket
 
-from servers import Consul, Quorate, free_ports, needs_consul, run, same, wait_for
+from servers import Consul, Quorate, cluster, free_ports, needs_consul, run, same, wait_for
 from discovery import ask, make_token, port_of, quorate, register, register_many, token_file
 from dns_wire import Reply, datagrams, framed, question, read_framed
 
@@ -202,7 +202,7 @@ def streams_that_hurry_dawdle_or_never_read():
         link.shutdown(socket.SHUT_WR)
         with link.makefile("rb") as file:
             same([read_framed(file).number for _ in range(1500)], list(range(1500)))
-        assert server.resident_bytes() - before < 30 << 20
+        cluster.assert_growth_below(30 << 20, before, server.resident_bytes())
         for _ in range(700):
             connect().send(b"\xff")
         same(ask(server, "n1.node.consul", tcp=True).data, ["127.0.0.1"])

@@ -160,9 +160,9 @@ def behind_systemd_resolved():
     """It takes no file by name: a /run of its own holds that, and keeps it from the host's bus. As root it would want its own user."""
     alone = ["unshare", "--map-user=1", "--map-group=1", "--mount", "--keep-caps", "sh", "-ec"]
     if subprocess.run([*alone, "mount -t tmpfs none /run"], capture_output=True).returncode:
-        return print("skip  behind_systemd_resolved: this user gets no namespaces")
+        raise cluster.Skipped("this user gets no namespaces")
     if len(pathlib.Path("/proc/net/route").read_text().splitlines()) == 1:
-        return print("skip  behind_systemd_resolved: on a host without a network it asks nobody, not even on loopback")
+        raise cluster.Skipped("on a host without a network it asks nobody, not even on loopback")
     behind([*alone, f"""
         mount -t tmpfs none /run
         mkdir -p /run/systemd/resolve /run/systemd/resolved.conf.d

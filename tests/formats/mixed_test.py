@@ -4,6 +4,7 @@
 Builds those commits below build/previous. Part of `make test-full` only. Usage: mixed_test.py [TEST.COMMIT.PROTOCOL...]
 """
 import json
+import os
 import pathlib
 import signal
 import subprocess
@@ -23,10 +24,11 @@ RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7, "973b9f5ef2
 
 
 def previous():
-    """(commit, protocol) of all that PREVIOUS names."""
+    """(commit, protocol) of all that PREVIOUS names, or of the one commit that begins with QUORATE_PREVIOUS."""
     for line in (HERE / "PREVIOUS").read_text().splitlines():
         commit, *protocols = line.split()
-        yield from ((commit[:12], protocol) for protocol in protocols)
+        if commit.startswith(os.environ.get("QUORATE_PREVIOUS", "")):
+            yield from ((commit[:12], protocol) for protocol in protocols)
 
 
 def binary_of(commit):
@@ -38,8 +40,8 @@ def binary_of(commit):
         subprocess.run(["tar", "-C", str(tree), "-x"], input=archive, check=True)
         if not (tree / "build/deps").exists():
             (tree / "build/deps").symlink_to(ROOT / "build/deps")
-        subprocess.run(["cmake", "-S", str(tree), "-B", str(tree / "build/release"), "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release"],
-                       check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(["cmake", "-S", str(tree), "-B", str(tree / "build/release"), "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
+                        "-DQUORATE_UNITS=ON"], check=True, stdout=subprocess.DEVNULL)
         subprocess.run(["ninja", "-C", str(tree / "build/release"), "quorate"], check=True, stdout=subprocess.DEVNULL)
     return str(binary)
 

@@ -1,4 +1,5 @@
 """Real `quorate serve` processes for the tests in this folder: start, kill, restart, wait for a condition. Standard library only."""
+import contextlib
 import functools
 import http.client
 import itertools
@@ -17,17 +18,25 @@ import time
 import traceback
 import urllib.request
 
+import sanitizers
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 QUORATE = os.environ.get("QUORATE_BINARY", str(ROOT / "build/release/quorate"))
 ETCDCTL = os.environ.get("QUORATE_ETCDCTL", str(ROOT / "build/peers/usr/bin/etcdctl"))
 PROTOCOL = os.environ.get("QUORATE_PROTOCOL", "raft")
 OTHER_PROTOCOLS = [protocol for protocol in ("raft", "paxos", "zab") if protocol != PROTOCOL]
-PATIENCE_SECONDS = 120  # for a condition that must come true; generous because the machine may be busy
+SANITIZER_FLAGS = sanitizers.flags_of(QUORATE)  # empty for an ordinary build
+REPORTS = sanitizers.Reports(ROOT / "tools/tsan.supp") if SANITIZER_FLAGS else None
+PATIENCE_SECONDS = 360 if SANITIZER_FLAGS else 120  # for a condition that must come true; generous because the machine may be busy
 PATIENT_ETCDCTL = ("--dial-timeout=30s", "--command-timeout=30s")  # for what must succeed: its own limits are 2 s and 5 s
 
 
 class CommandFailed(AssertionError):
     """Ends a test; within wait_for it means "not yet"."""
+
+
+class Skipped(Exception):
+    """Ends a test that cannot run on this machine. `make test` fails unless tests/allowed_skips.txt names the test."""
 
 
 class Ports:
@@ -282,22 +291,31 @@ class Cluster:
         return wait_for("all members to have the same revision and hash", lambda: len(set(self.hashes())) == 1)
 
 
+def assert_growth_below(limit_bytes, before, after):
+    """Checks a process's resident memory. A sanitizer keeps freed memory and adds its own, so the check is left to ordinary builds."""
+    assert SANITIZER_FLAGS or after - before < limit_bytes, f"the process grew from {before:,} to {after:,} bytes"
+
+
 def run(tests):
     """Runs the test functions given on the command line by name, or all; prints the closing line that CI counts."""
     names = [test.__name__ for test in tests]
     if unknown := [name for name in sys.argv[1:] if name not in names]:
         sys.exit("\n  ".join([f"no test is called {unknown[0]}; there are:", *names]))
     wanted = [test for test in tests if len(sys.argv) < 2 or test.__name__ in sys.argv[1:]]
-    failed = 0
+    passed = failed = 0
     for test in wanted:
         begun = time.monotonic()
         try:
-            test()
+            with REPORTS.checked() if REPORTS else contextlib.nullcontext():
+                test()
+            passed += 1
             print(f"ok    {test.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
+        except Skipped as reason:
+            print(f"skip  {test.__name__}: {reason}", flush=True)
         except Exception as error:  # noqa: BLE001: a test may fail in any way
             failed += 1
             print(f"FAIL  {test.__name__}: {type(error).__name__}: {error}", flush=True)
             for frame in [frame for frame in traceback.extract_tb(error.__traceback__)[1:] if frame.filename.startswith(str(ROOT))][:3]:
                 print(f"      {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}", flush=True)
-    print(f"{len(wanted) - failed} passed, {failed} failed")
+    print(f"{passed} passed, {failed} failed")
     sys.exit(1 if failed else 0)

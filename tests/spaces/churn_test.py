@@ -20,6 +20,7 @@ import time
 
 import grpc
 from fleet import QUORATE, CommandFailed, Fleet, free_ports, run, wait_for
+from cluster import assert_growth_below  # fleet.py has made its folder known
 from history import REGISTERS, History
 from tenant import EDGES, NO_EDGES, Tenant, Watch, rpc
 
@@ -425,7 +426,8 @@ def a_space_that_is_gone_leaves_no_memory():
                 node.metric("quorate_spaces") or node.metric("quorate_spaces_in_use") for node in fleet.members))
             return [node.resident_bytes() for node in fleet.members]
         before, after = resident_after(300), resident_after(lives)
-        assert all(now < then + 12 * MIB for then, now in zip(before, after)), (before, after)
+        for then, now in zip(before, after):
+            assert_growth_below(12 * MIB, then, now)
 
 
 if __name__ == "__main__":

@@ -8,11 +8,11 @@ import time
 
 from fleet import PATIENCE_SECONDS, QUORATE, Fleet, free_ports, run, wait_for
 from kazoo.client import KazooClient
-from tenant import EDGES, Tenant, Watch, for_all_cases, refused, settle_in
+from tenant import EDGES, WORKERS, Tenant, Watch, for_all_cases, refused, settle_in
 
 PROTOCOLS = ("raft", "paxos", "zab")
 SPACES = [f"s{number}" for number in range(6)]
-EDGE_NAMES = ("edge-1", "edge-2")
+EDGE_NAMES = [f"edge-{number + 1}" for number in range(WORKERS)]
 
 
 @contextlib.contextmanager
@@ -48,17 +48,17 @@ def connections_follow_a_space_out_and_go_back():
     with Fleet(1, flags=EDGES) as alone:
         node, = alone.members
         alone.create("small")
-        wait_for("no connection", lambda: by_edge(node, "quorate_reactor_connections") == [0, 0])
-        tenants = [Tenant(node.etcd, "small") for _ in range(4)]
+        wait_for("no connection", lambda: by_edge(node, "quorate_reactor_connections") == [0] * WORKERS)
+        tenants = [Tenant(node.etcd, "small") for _ in range(2 * WORKERS)]
 
         def spread_after_puts():
             for tenant in tenants:
                 tenant.put(b"k")
             return by_edge(node, "quorate_reactor_connections")
-        assert spread_after_puts() == [2, 2]
-        with load([node], "put --conns 2 --inflight 32 --value-bytes 16"):
-            wait_for("them to be with their space", lambda: spread_after_puts() == [1 + 4 * here for here in lent(node)])
-        wait_for("them to be back", lambda: spread_after_puts() == [2, 2] and lent(node) == [0, 0])
+        assert spread_after_puts() == [2] * WORKERS
+        with load([node], f"put --conns {WORKERS} --inflight 32 --value-bytes 16"):
+            wait_for("them to be with their space", lambda: spread_after_puts() == [1 + len(tenants) * here for here in lent(node)])
+        wait_for("them to be back", lambda: spread_after_puts() == [2] * WORKERS and lent(node) == [0] * WORKERS)
 
 
 def busy_spaces_are_spread_over_the_edges():

@@ -1,5 +1,6 @@
 """An application in one space: grpcio with etcd's messages, and what its tests share."""
 import contextlib
+import os
 import pathlib
 import queue
 import sys
@@ -10,7 +11,8 @@ from fleet import PATIENCE_SECONDS, CommandFailed, Fleet, wait_for
 sys.path += [str(pathlib.Path(__file__).resolve().parent.parent / folder) for folder in ("compat", "compat/kube", "consul")]
 from apiserver import rpc  # noqa: E402
 
-EDGES = ("--reactors", "2", "--home-connections", "0")
+WORKERS = int(os.environ.get("QUORATE_REACTORS", "2"))
+EDGES = ("--reactors", str(WORKERS), "--home-connections", "0")
 NO_EDGES = ("--reactors", "0")
 
 

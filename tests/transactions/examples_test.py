@@ -16,6 +16,7 @@ import time
 
 import databases
 from shop import PATIENCE_SECONDS, QUORATE, START, Shop, run, wait_for
+from cluster import SANITIZER_FLAGS, Skipped  # shop.py has made its folder known
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -53,7 +54,7 @@ def compiled(name, source):
     command = re.search(r"^g\+\+ .*$", PAGE, re.MULTILINE)[0].replace("transfer", name)
     environment = {**os.environ, "PKG_CONFIG_PATH": installed()}
     (WORK / f"{name}.cc").write_text(source)
-    done(["sh", "-c", command], COMPILE_SECONDS, cwd=WORK, env=environment)
+    done(["sh", "-c", f"{command} {SANITIZER_FLAGS}"], COMPILE_SECONDS, cwd=WORK, env=environment)
     return WORK / name
 
 
@@ -91,7 +92,7 @@ def the_cpp_program_moves_all_or_nothing():
 
 def the_javascript_program_moves_all_or_nothing():
     if not npm_test.install():
-        return print("      skipped: there is no node, or no registry")
+        raise Skipped("there is no node, or no registry")
     with Shop() as shop:
         assert done(in_javascript(shop), env=NODE_PATH) == "COMMIT\n"
         assert (shop.orders.amounts(), shop.stock.amounts(), shop.in_doubt()) == ([START - 1], [START + 1], [])

@@ -5,7 +5,7 @@ import random
 
 import wire as zk
 from sequences import Generator
-from servers import REAL, ensemble, ours, raises, run, same, wait_for
+from servers import REAL, cluster, ensemble, ours, raises, run, same, wait_for
 from wire import Change, Error, Event
 
 FRAME_MAX, INT_MAX, MIB = 0xfffff, 2**31 - 1, 1 << 20
@@ -226,12 +226,12 @@ def watches_are_limited_for_each_connection():
 
 @contextlib.contextmanager
 def growing_less_than(mib, server):
-    def peak_mib():
+    def peak_bytes():
         with open(f"/proc/{server.process.pid}/status") as status:
-            return next(int(line.split()[1]) for line in status if line.startswith("VmHWM:")) // 1024
-    before = peak_mib()
+            return next(int(line.split()[1]) for line in status if line.startswith("VmHWM:")) * 1024
+    before = peak_bytes()
     yield
-    assert peak_mib() - before < mib, f"the server grew by {peak_mib() - before} MiB"
+    cluster.assert_growth_below(mib << 20, before, peak_bytes())
 
 
 @ours
