@@ -107,7 +107,7 @@ def large_answers_cross_to_a_node_without_a_copy():
     wait_lent(holders, len(SPACES))
 
 
-def a_flood_holds_up_no_neighbour():
+def a_flood_of_a_lent_space_is_served_whole():
     flooder = Tenant(holders[0].etcd, "s3")
     flood = [flooder.begin("KV/Put", key=b"flood", value=bytes(1 << 20)) for _ in range(64)]
     neighbour = Tenant(holders[0].etcd, "s1")
@@ -115,6 +115,32 @@ def a_flood_holds_up_no_neighbour():
         neighbour.call("KV/Put", key=b"beside")
     assert len({put.result().header.revision for put in flood}) == len(flood)
     wait_lent(holders, len(SPACES))
+
+
+def a_flood_holds_up_no_neighbour():
+    """The flooded space cannot commit, so its writes stay queued. A write to the lent neighbour must overtake all of them.
+
+    The flooded node's election timeout is long, so that it gives up neither the space's leader nor a write of the flood.
+    """
+    mib, node_limit_mib = bytes(1 << 20), 32  # the limit is on writes in flight, for all spaces together
+    with Fleet(2, start=False, flags=EDGES) as pair:
+        node, other = pair.members[0].start("--election-timeout", "50000", "--heartbeat-interval", "100"), pair.members[1].start()
+        pair.wait_healthy()
+        pair.create("flooded", "--on", "n1,n2")
+        pair.create("calm", "--on", "n1")
+        flooder, neighbour = Tenant(node.etcd, "flooded"), Tenant(node.etcd, "calm")
+        flooder.put(b"k")
+
+        def received_mib():
+            return node.metric("etcd_network_client_grpc_received_bytes_total") / len(mib)
+        with load([node], "put --conns 2 --inflight 32 --value-bytes 16"):
+            wait_for("the neighbour to be lent", lambda: neighbour.put(b"k") and any(lent(node)))
+            other.process.send_signal(signal.SIGSTOP)
+            before = received_mib()
+            flood = [flooder.begin("KV/Put", key=b"flood", value=mib) for _ in range(2 * node_limit_mib)]
+            wait_for("the flood to arrive", lambda: received_mib() - before >= len(flood))
+            neighbour.call("KV/Put", key=b"beside", value=mib)
+            assert not any(put.done() for put in flood), "the neighbour had to wait until writes of the flood ended"
 
 
 def a_quota_and_a_backup_reach_them():
@@ -177,7 +203,7 @@ def transactions_moves_and_deletions_call_them_home():
 if __name__ == "__main__":
     with for_all_cases(Fleet(4, flags=(*EDGES, "--election-timeout", "1000"))) as fleet, contextlib.ExitStack() as loads:
         holders = fleet.members[:3]
-        run([connections_follow_a_space_out_and_go_back, busy_spaces_are_spread_over_the_edges,
+        run([connections_follow_a_space_out_and_go_back, a_flood_holds_up_no_neighbour, busy_spaces_are_spread_over_the_edges,
              clients_get_all_that_they_get_at_home, large_answers_cross_to_a_node_without_a_copy, a_quota_and_a_backup_reach_them,
-             a_flood_holds_up_no_neighbour, one_stays_at_home_while_zookeeper_has_a_client_there, nodes_pause_die_and_stop,
-             transactions_moves_and_deletions_call_them_home])
+             a_flood_of_a_lent_space_is_served_whole, one_stays_at_home_while_zookeeper_has_a_client_there,
+             nodes_pause_die_and_stop, transactions_moves_and_deletions_call_them_home])

@@ -1,11 +1,15 @@
 #!/usr/bin/python3
 """What becomes of spaces when copies, nodes or a keyspace are lost."""
+import contextlib
 import json
+import secrets
 import signal
 import subprocess
+import threading
 
 from backup_test import BUMP, names, offline, refused
-from fleet import QUORATE, Fleet, run, wait_for
+from fleet import PATIENCE_SECONDS, QUORATE, Fleet, run, wait_for
+from cluster import Proxy  # fleet.py has made its folder known
 
 PROTOCOLS = ("raft", "paxos", "zab")
 
@@ -102,25 +106,47 @@ def a_restore_whose_node_is_lost_frees_its_name():
         wait_for("the doctor to miss a copy", lambda: "space a: fewer copies" in fleet.quorate("doctor", check=False).stdout)
 
 
+class PausingProxy(Proxy):
+    """Stops forwarding after `limit` bytes in one direction, until `resumed` is set."""
+
+    def __init__(self, target, limit):
+        self.limit, self.paused, self.resumed = limit, threading.Event(), threading.Event()
+        super().__init__(target)
+
+    def carry(self, source, sink):
+        carried = 0
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                if (carried := carried + len(data)) > self.limit:
+                    self.paused.set()
+                    self.resumed.wait()
+                sink.sendall(data)
+        self.end([source, sink])
+
+
 def a_restore_that_is_given_up_after_its_last_byte_says_so():
-    """A node that stands still holds the last step up for a second. A kill that misses this time ends the restore otherwise."""
-    with Fleet(3, flags=("--election-timeout", "2000")) as fleet:
-        file, endpoints = fleet.directory / "a.snap", ",".join(node.etcd for node in fleet.members)
+    """The other nodes die during the upload. So the restoring node takes the last byte, but cannot commit that the space serves."""
+    with Fleet(3) as fleet, contextlib.closing(PausingProxy(fleet.members[0].etcd, 100_000)) as proxy:
+        file, (lost, *others) = fleet.directory / "a.snap", fleet.members
         fleet.create("a")
+        fleet.put("a", "k", secrets.token_hex(200_000))
         fleet.quorate("space", "save", "a", file)
-        fleet.quorate("space", "nodes", "--replace-after", "1s")
-        lost, leader = fleet.members[0], fleet.call("maintenance/status")["leader"]
-        still = next(node for node in fleet.members[1:] if fleet.call("maintenance/status", at=node)["header"]["member_id"] != leader)
-        still.process.send_signal(signal.SIGSTOP)
-        with subprocess.Popen([QUORATE, "space", "restore", "b", file, "--copies", "1", "--endpoints", endpoints],
+        endpoints = ",".join([proxy.address, *(node.etcd for node in others)])
+        with subprocess.Popen([QUORATE, "space", "restore", "b", file, "--copies", "1", "--endpoints", endpoints, "--timeout", "30"],
                               stderr=subprocess.PIPE, text=True) as restore:
-            wait_for("its copy", lambda: restore.poll() is not None or 'space="b"' in fleet.metrics(lost))
+            wait_for("the upload to begin", proxy.paused.is_set)
+            for node in others:
+                node.kill()
+            proxy.resumed.set()
+            wait_for("the last byte to arrive", lambda: 'space="b"' in fleet.metrics(lost))
+            fleet.metrics(lost)  # a later turn of the node's loop: the answer to the last piece has left
             lost.kill()
-            still.process.send_signal(signal.SIGCONT)
-            wait_for("its fate", lambda: all(space["state"] != "restoring" for space in fleet.spaces()))
-            lost.start()
-            said = restore.communicate()[1]
-        assert restore.returncode == 0 or "was given up" in said, said
+            for node in others:
+                node.start()
+            wait_for("the policy", lambda: fleet.quorate("space", "nodes", "--replace-after", "1s"))
+            wait_for("the restore to be given up", lambda: names(fleet) == ["a"])
+            said = restore.communicate(timeout=PATIENCE_SECONDS)[1]
+        assert restore.returncode != 0 and "was given up" in said, said
 
 
 if __name__ == "__main__":
