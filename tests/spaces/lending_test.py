@@ -7,6 +7,7 @@ import subprocess
 import time
 
 from fleet import PATIENCE_SECONDS, QUORATE, Fleet, free_ports, run, wait_for
+from cluster import SANITIZER_FLAGS  # fleet.py has made its folder known
 from kazoo.client import KazooClient
 from tenant import EDGES, WORKERS, Tenant, Watch, for_all_cases, refused, settle_in
 
@@ -109,7 +110,8 @@ def large_answers_cross_to_a_node_without_a_copy():
 
 def a_flood_of_a_lent_space_is_served_whole():
     flooder = Tenant(holders[0].etcd, "s3")
-    flood = [flooder.begin("KV/Put", key=b"flood", value=bytes(1 << 20)) for _ in range(64)]
+    mib = 20 if SANITIZER_FLAGS else 64  # above the space's share of 16; a sanitized server would let more time out
+    flood = [flooder.begin("KV/Put", key=b"flood", value=bytes(1 << 20)) for _ in range(mib)]
     neighbour = Tenant(holders[0].etcd, "s1")
     while not all(put.done() for put in flood):
         neighbour.call("KV/Put", key=b"beside")
