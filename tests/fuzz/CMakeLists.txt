@@ -63,12 +63,32 @@ quorate_find_abseil()
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc version.cc)
 target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector ${CRYPT_STATIC} re2 z)
 
+# For the targets that reach into server/, cli/ and the spaces.
+set(rest_units "")
+fuzz_rest_of(spaces edge fleet fleet/*)
+set(parsers
+    cli/zookeeper/formats.cc cli/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
+    env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
+    server/directory/data_directory.cc server/restore/space_file.cc
+    server/health/cluster_checks.cc server/health/diagnosis.cc server/health/finding.cc server/health/member_checks.cc
+    server/health/quorum_checks.cc server/health/vitals.cc
+    server/zookeeper/auth/digest_md5.cc server/zookeeper/auth/jaas.cc server/zookeeper/auth/subject.cc server/zookeeper/properties.cc
+    server/zookeeper/ensemble/ensemble_settings.cc server/zookeeper/ensemble/java_properties.cc server/zookeeper/ensemble/server_lines.cc
+    server/zookeeper/ensemble/zoo_cfg.cc)
+list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)
+file(GENERATE OUTPUT boost_json.cc CONTENT "#include <boost/json/src.hpp>\n")  # the server has it in status/, which is not linked here
+add_library(fuzz_server STATIC ${rest_units} ${parsers} ${CMAKE_CURRENT_BINARY_DIR}/boost_json.cc)
+target_include_directories(fuzz_server PUBLIC ${CMAKE_SOURCE_DIR}/include)
+target_link_libraries(fuzz_server PUBLIC fuzz_rest snappy)
+
 file(GLOB targets CONFIGURE_DEPENDS *_fuzz.cc)
 foreach(target ${targets})
   get_filename_component(name ${target} NAME_WE)
   add_executable(${name} ${target})
   if(name MATCHES "^(consul|dns|gateway|grpc|http2|jute|member)_")
     target_link_libraries(${name} PRIVATE $<LINK_GROUP:RESCAN,fuzz_rest,fuzz_decoders>)
+  elseif(name MATCHES "^(credentials|formats|spaces)_")
+    target_link_libraries(${name} PRIVATE fuzz_server $<LINK_GROUP:RESCAN,fuzz_rest,fuzz_decoders>)
   else()
     target_link_libraries(${name} PRIVATE fuzz_decoders)
   endif()

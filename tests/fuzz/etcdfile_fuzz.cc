@@ -1,9 +1,6 @@
 // The files of an etcd, as `quorate snapshot restore` takes them from anybody. The input is read as what follows the
 // two meta pages of a database, whose checksums would let nothing through; as a file of the log; and as what the log's
 // records hold, each with its kind and length before it, which get the frames and checksums they should have.
-#include <sys/mman.h>
-#include <unistd.h>
-
 #include <cstdlib>
 #include <filesystem>
 
@@ -11,6 +8,7 @@
 #include "etcd/kv.pb.h"
 #include "etcd/stored_lease.pb.h"
 #include "etcd/stored_request.pb.h"
+#include "fuzz/memory_file.h"
 #include "fuzz/target.h"
 #include "server/etcd_file/buckets.h"
 #include "server/etcd_file/log.h"
@@ -41,21 +39,6 @@ std::string KeyValue(const std::string& key, std::int64_t lease) {
   kv.set_lease(lease);
   return kv.SerializeAsString();
 }
-
-// A file in memory, under a name.
-class MemoryFile {
- public:
-  explicit MemoryFile(const std::string& content) : file_(memfd_create("etcdfile", 0)) {
-    CHECK(file_ >= 0 && write(file_, content.data(), content.size()) == static_cast<ssize_t>(content.size()));
-  }
-  ~MemoryFile() { close(file_); }
-  MemoryFile(const MemoryFile&) = delete;
-  MemoryFile& operator=(const MemoryFile&) = delete;
-  std::string path() const { return "/proc/self/fd/" + std::to_string(file_); }
-
- private:
-  const int file_;
-};
 
 std::string LogRecord(std::int64_t type, const std::string& data) {
   Writer w;

@@ -1,0 +1,288 @@
+// What a linked node sends about spaces. Forwarded requests and raw frames go to a whole node that holds one space,
+// down to the space's state. Replies to forwarded requests go to their decoders.
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/log.h"
+#include "coord/txn/messages.h"
+#include "env/memory_disk.h"
+#include "fleet/fleet.h"
+#include "fleet/remote/backends.h"
+#include "fleet/remote/wire.h"
+#include "fuzz/parsers.h"
+#include "replica/snapshot_directory.h"
+#include "replica/snapshot_testing.h"
+#include "store/engine_memory/memory_store.h"
+#include "wal/log.h"
+
+namespace quorate::fuzz {
+namespace {
+
+using fleet::remote::Encode;
+using fleet::remote::Say;
+using Inputs = std::vector<std::string>;
+
+constexpr ReplicaId kSelf(1), kPeer(2);
+constexpr ClusterId kCluster(7);
+constexpr std::uint64_t kTickNs = 100'000'000;
+constexpr std::size_t kStepsMax = 16;
+
+// An input is a list of steps. Each is one of these and a byte string.
+enum Step : std::uint8_t { kMessage, kCopiesFrame, kCensusFrame, kRemoteFrame, kRelink, kSteps };
+
+std::string StepOf(Step step, std::string_view bytes) {
+  Writer out;
+  out.Put8(step);
+  out.PutBytes(bytes);
+  return std::move(out).Take();
+}
+
+// A cluster of one node with one space, on virtual time. The input plays the peer.
+class Node final : private env::Transport, private env::Random {
+ public:
+  Node() {
+    SetLogLevel(LogLevel::kError);
+    wal::LogOptions log;
+    log.identity = {kCluster, kSelf, consensus::Protocol::kRaft};
+    log.segment_bytes = 16 << 10;
+    log.on_failure = [](const Status& why) { CHECK(false) << why.message(); };
+    log_ = wal::Log::Open(disk_, loop_, std::move(log)).value();
+    CHECK(replica::PrepareSnapshotDirectory(disk_).ok());
+
+    const host::NodeServices services{*log_, *this, disk_, loop_, loop_};
+    system_ =
+        host::GroupHost::Start(Options(), services.Whole(), Hooks(), coord::Machine::Make({}, system_engine_)).value();
+    fleet::FleetOptions options = fleet::OptionsForSpaces(Options());
+    options.open_etcd_file = [](auto, auto) { return std::make_unique<NoDownload>(); };
+    fleet_.emplace(options, services, store_, static_cast<env::Random&>(*this), *system_);
+    backends_.emplace(*fleet_);
+    CHECK(fleet_->copies().Open().ok());
+    router().Start(system_->group());
+    CHECK(loop_.RunUntil([this] { return system_->machine().feature_level() == coord::kFeatureLevelMax; }));
+
+    coord::Space space;
+    space.name = "a";
+    fleet_->admin().Create(std::move(space), [this](const Result<GroupId>& made) { space_ = made.value(); });
+    CHECK(loop_.RunUntil(
+        [this] { return machine() != nullptr && machine()->feature_level() == coord::kFeatureLevelMax; }));
+    router().OnLinkUp(kPeer, link_, Incarnation(1));
+    Do(kMessage, Encode(Say::kEnter, fleet::remote::kNoId));
+  }
+
+  void Run(std::string_view input) {
+    Reader in(input);
+    for (std::size_t steps = 0; steps < kStepsMax && !in.AtEnd() && !halted_; ++steps) {
+      const auto step = static_cast<Step>(in.Get8() % kSteps);
+      Do(step, in.GetBytes());
+    }
+  }
+
+  // CHECKs that nothing is held for the peer once its link is down.
+  void Unlink() {
+    router().OnLinkDown(kPeer, link_);
+    const auto released = [this] {
+      return std::ranges::all_of(backends_->accounts(), [](const auto& account) { return account.second == 0; });
+    };
+    CHECK(loop_.RunUntil([&] { return halted_ || released(); })) << "something is still held for the peer";
+  }
+
+  GroupId space() const { return space_; }
+  coord::Machine* machine() {
+    fleet::Copy* const replica = fleet_->copies().Find(space_);
+    return replica == nullptr ? nullptr : &replica->host().machine();
+  }
+
+ private:
+  struct NoDownload final : coord::SnapshotDownload {  // etcd's file format belongs to server/
+    std::uint64_t size_estimate_bytes() const override { return 0; }
+    void Next(std::function<void(Result<Piece>)> done) override { done(Status::Unavailable("there is no file")); }
+  };
+
+  host::HostOptions Options() {
+    host::HostOptions options;
+    options.cluster = kCluster;
+    options.self = {kSelf, "n1", {"http://n1:2380"}, {"http://n1:2379"}};
+    options.told = {{kSelf, "n1", {"http://n1:2380"}, {}, false}};
+    options.group.core.self = kSelf;
+    options.group.core.initial.voters = {kSelf};
+    options.group.on_failure = [this](const Status& why) {  // only for an entry that needs a newer build
+      CHECK(why.code() == StatusCode::kUnimplemented) << why.message();
+      halted_ = true;
+    };
+    return options;
+  }
+
+  host::Surroundings Hooks() {
+    host::Surroundings hooks;
+    hooks.linked = [] { return std::set<ReplicaId>(); };
+    hooks.knows_level = [](ReplicaId) { return coord::kFeatureLevelMax; };
+    hooks.on_applied = hooks.on_present = [this] {
+      if (fleet_) fleet_->OnApplied();
+    };
+    hooks.chores = [this] { fleet_->Tick(); };
+    return hooks;
+  }
+
+  void Do(Step step, std::string_view bytes) {
+    if (step == kRelink) {
+      router().OnLinkDown(kPeer, link_);
+      router().OnLinkUp(kPeer, link_ = link_.Next(), Incarnation(1));
+    } else {
+      Writer frame = fleet::Router::Frame(step == kCopiesFrame   ? fleet::Channel::kCopies
+                                          : step == kCensusFrame ? fleet::Channel::kCensus
+                                                                 : fleet::Channel::kRemote);
+      if (step == kMessage) frame.PutRaw(Encode(fleet::remote::kNoId, space_, true));  // one whole piece of its lane
+      step == kMessage ? frame.PutBytes(bytes) : frame.PutRaw(bytes);
+      router().OnFrame(kPeer, link_, Bytes(std::move(frame).Take()));
+    }
+    loop_.RunFor(kTickNs);
+  }
+
+  fleet::Router& router() { return fleet_->site().router; }
+  void Start(env::TransportListener*) override {}
+  void Send(ReplicaId, Bytes) override {}
+  std::uint64_t Next() override { return ++draws_ * 0x9e3779b97f4a7c15; }
+
+  replica::VirtualLoop loop_;
+  env::MemoryDisk disk_{loop_, 1};
+  store::MemoryStorage system_storage_;
+  store::MemoryEngine system_engine_{system_storage_, loop_};
+  store::MemoryStorages storages_;
+  store::MemoryStore store_{storages_, loop_};
+  std::unique_ptr<wal::Log> log_;
+  std::unique_ptr<host::GroupHost> system_;
+  std::optional<fleet::Fleet> fleet_;
+  std::optional<fleet::Backends> backends_;
+  GroupId space_;
+  LinkId link_{1};
+  std::uint64_t draws_ = 0;
+  bool halted_ = false;
+};
+
+template <class... Field>
+std::string Call(Say say, std::uint64_t id, const Field&... fields) {
+  const std::uint64_t time_left_ns = 10 * kTickNs;
+  return StepOf(kMessage, Encode(say, id, LogIndex(1), time_left_ns, coord::RequestContext(), fields...));
+}
+
+std::string Propose(coord::CommandBody body) {
+  if (auto* part = std::get_if<coord::PreparePart>(&body); part != nullptr && part->request == nullptr) {
+    part->request = std::make_shared<const coord::TxnRequest>();
+  }
+  return Call(Say::kPropose, 1, true, coord::Command{{}, std::move(body)});
+}
+
+// One value of each alternative, with default members.
+template <class Variant>
+std::vector<Variant> OneOfEach() {
+  return []<std::size_t... kIndex>(std::index_sequence<kIndex...>) {
+    return std::vector{Variant(std::in_place_index<kIndex>)...};
+  }(std::make_index_sequence<std::variant_size_v<Variant>>());
+}
+
+// The steps of a transaction across spaces: a read, a prepare, a list of the held keys, and the end.
+std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
+  namespace across = coord::across;
+  const across::Terms terms{{kPeer, Incarnation(1), 1}, across::Way::kVotes, {coord::kFleetGroup, space}};
+  const coord::PreparePart part{across::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
+  const auto ask = [](std::string encoded_part) {
+    const coord::PartQuery query{across::Encode(across::Question{std::move(encoded_part)})};
+    return Call(Say::kRead, 2, false, false, coord::Query(query));
+  };
+  Writer encoded;
+  coord::EncodeBody(part, &encoded);
+  const std::vector<across::Step> steps = {{terms.attempt, {.verb = across::Move::Verb::kFinish}}};
+  return ask(encoded.str()) + Propose(part) + ask("") + Propose(coord::SettleParts{across::Encode(steps)});
+}
+
+// Each seed begins with a put, so that the other steps find a key.
+Inputs RequestSeeds() {
+  const coord::RangeQuery range{{"a", "z", 1}, {1, 100}};
+  const coord::TxnRequest txn{{{.target = coord::Compare::Target::kValue, .key = "k"}}, {range.range}, {}};
+  const std::uint64_t id = 5, none = 0;
+  const GroupId space = Node().space();
+  Inputs seeds = {
+      Call(Say::kRead, 2, true, true, coord::Query(range)) +
+          Call(Say::kRead, 3, false, true, coord::Query(coord::TxnQuery{txn})),
+      Call(Say::kRead, 2, false, false,
+           coord::Query(coord::SizeQuery{std::make_shared<const coord::CommandBody>(txn)})),
+      StepOf(kMessage,
+             Encode(Say::kWatch, id, coord::RequestContext(), coord::WatchRequest{"a", "z", 1}, Revision(1))) +
+          Propose(coord::DeleteRangeRequest{"a", "z", true}) + StepOf(kMessage, Encode(Say::kTaken, id, id)) +
+          Call(Say::kProgress, 2, std::vector{id}) + StepOf(kMessage, Encode(Say::kDrop, id)),
+      Call(Say::kBarrier, 2) + Call(Say::kAdmit, 3, coord::Right::kUser) + Call(Say::kMoveLeader, 4, kPeer) +
+          StepOf(kMessage, Encode(Say::kLeave, none)),
+      Call(Say::kPiece, 2, id, std::optional(coord::SnapshotFormat::kOurs)) + Call(Say::kPiece, 3, id, false) +
+          StepOf(kRelink, "") + StepOf(kMessage, Encode(Say::kView, none, coord::ClusterView())),
+      StepOf(kRemoteFrame, Encode(none, space, false, Encode(Say::kEnter), space, true, Encode(none))) +
+          StepOf(kCensusFrame, "\1" + Encode(space, id)) + StepOf(kCensusFrame, "\2" + Encode(space, id, none)) +
+          StepOf(kCensusFrame, "\3" + Encode(space, kPeer)) + StepOf(kCopiesFrame, "\1\1\1" + Encode(space, id))};
+  seeds.push_back(CrossSpaceSeed(space, txn));
+  for (const coord::Query& query : OneOfEach<coord::Query>()) seeds.push_back(Call(Say::kRead, 2, true, false, query));
+  for (const coord::CommandBody& body : OneOfEach<coord::CommandBody>()) seeds.push_back(Propose(body));
+  coord::PutRequest put;
+  put.key = "k";
+  put.value = Bytes("v");
+  for (std::string& seed : seeds) seed.insert(0, Propose(put));
+  return seeds;
+}
+
+// Returns whether a forwarded write reached the space.
+bool RunRequests(std::string_view input) {
+  Node node;
+  const Revision before = node.machine()->revision();
+  node.Run(input);
+  node.Unlink();
+  return node.machine() == nullptr || node.machine()->revision() > before;
+}
+
+// A reply does not say its type: the first byte of the input is the index of the query or command that was sent.
+constexpr std::size_t kQueries = std::variant_size_v<coord::Query>;
+constexpr std::size_t kCommands = std::variant_size_v<coord::CommandBody>;
+
+Inputs ReplySeeds() {
+  const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
+  Inputs seeds = {'\0' + Encode(coord::Answer{3, coord::RangeAnswer{{{kv}, true, 2}, "r"}})};
+  for (std::size_t query = 0; query < kQueries; ++query) {
+    seeds.push_back(static_cast<char>(query) + Encode(fleet::remote::BlankAnswer(query)));
+  }
+  coord::CommandOutcome outcome;
+  outcome.kind = coord::CommandBody(coord::TxnRequest()).index();
+  outcome.body = coord::TxnResponse{true, {coord::PutResponse{kv}, std::make_shared<const coord::TxnResponse>()}};
+  seeds.push_back(static_cast<char>(kQueries + outcome.kind) + Encode(outcome));
+  return seeds;
+}
+
+template <class Reply>
+bool DecodesStably(std::string_view input, const Reply& blank) {
+  const auto decode = [&blank](const Bytes& bytes) {
+    Reply reply = blank;
+    return fleet::remote::Wire(bytes).Get(&reply) ? std::optional(std::move(reply)) : std::nullopt;
+  };
+  CheckStable(Bytes::Copy(input), decode, [](const Reply& reply) { return Bytes(Encode(reply)); });
+  return decode(Bytes::Copy(input)).has_value();
+}
+
+bool RunReply(std::string_view input) {
+  if (input.empty()) return false;
+  const std::size_t kind = static_cast<unsigned char>(input[0]) % (kQueries + kCommands);
+  if (kind < kQueries) return DecodesStably(input.substr(1), fleet::remote::BlankAnswer(kind));
+  coord::CommandOutcome blank;
+  blank.kind = kind - kQueries;
+  return DecodesStably(input.substr(1), blank);
+}
+
+constexpr Parser kParsers[] = {{RequestSeeds, RunRequests}, {ReplySeeds, RunReply}};
+
+}  // namespace
+
+std::vector<std::string> Seeds() {
+  return SeedsOf(kParsers);
+}
+
+void Run(std::string_view input) {
+  RunSelected(kParsers, input);
+}
+
+}  // namespace quorate::fuzz
