@@ -60,11 +60,31 @@ class MariaDb final : public Database {
   }
   Answer Commit() override { return Ask(Restore() + "XA COMMIT " + name_); }
   Answer RollBack() override {
+    DiscardUnreadResults();
+    const bool warned = mysql_errno(connection_) == kDeadlock && WarnedOfPartialRollback();
     // From whatever state it is in.
-    return Ask("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + Restore() + "XA END " + name_ +
-               "; XA ROLLBACK " + name_);
+    return [this, warned,
+            ended = Ask("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + Restore() + "XA END " + name_ +
+                        "; XA ROLLBACK " + name_)] {
+      DatabaseAnswer answer = ended();
+      if (answer.word == Word::kYes && (warned || (mysql_warning_count(connection_) > 0 && WarnedOfPartialRollback())))
+        answer.why = "changes to non-transactional tables were not rolled back";
+      return answer;
+    };
   }
   Answer CommitAlone() override { return Ask(Restore() + "XA END " + name_ + "; XA COMMIT " + name_ + " ONE PHASE"); }
+
+  // Returns whether the last statement rolled the transaction back and left changes in a table without transactions,
+  // such as a MyISAM, Aria or MEMORY table.
+  bool WarnedOfPartialRollback() {
+    if (Ask("SHOW WARNINGS")().word != Word::kYes) return false;
+    MYSQL_RES* const warnings = mysql_store_result(connection_);
+    if (warnings == nullptr) return false;
+    bool warned = false;
+    while (const MYSQL_ROW row = mysql_fetch_row(warnings)) warned = warned || row[1] == kIncompleteRollback;
+    mysql_free_result(warnings);
+    return warned;
+  }
 
   // As XA's statements take it; any bytes may stand in the first two.
   static std::string XaName(std::string_view global, std::string_view qualifier, std::int64_t format) {
@@ -74,6 +94,17 @@ class MariaDb final : public Database {
  private:
   using Word = DatabaseAnswer::Word;
   using Session = std::pair<unsigned long, std::chrono::milliseconds>;  // the server's number for it, and a limit
+
+  static constexpr unsigned kDeadlock = 1213;  // the server has rolled the transaction back
+  static constexpr std::string_view kIncompleteRollback = "1196";
+
+  // The connection accepts no statement until the rows of the program's last query are read.
+  void DiscardUnreadResults() {
+    do {
+      if (connection_->status == MYSQL_STATUS_GET_RESULT) mysql_free_result(mysql_use_result(connection_));
+    } while (connection_->status == MYSQL_STATUS_READY && mysql_more_results(connection_) != 0 &&
+             mysql_next_result(connection_) == 0);
+  }
 
   // `idle`: the variable by which the server ends a connection that says nothing.
   std::string TimeoutsWith(const std::string& idle) const {

@@ -68,7 +68,8 @@ class PostgreSql final : public Database {
     if (prepared_) return Ask("ROLLBACK PREPARED " + Name());
     if (!std::exchange(started_, false) || PQstatus(connection_) != CONNECTION_OK) return Now({});  // gone by itself
     if (PQtransactionStatus(connection_) == PQTRANS_ACTIVE) (void)Receive();  // what the program did not wait for
-    return PQtransactionStatus(connection_) == PQTRANS_IDLE ? Now({}) : Ask("ROLLBACK");
+    const bool over = PQstatus(connection_) != CONNECTION_OK || PQtransactionStatus(connection_) == PQTRANS_IDLE;
+    return over ? Now({}) : Ask("ROLLBACK");
   }
   Answer CommitAlone() override { return InTransaction() ? Ask("COMMIT", "COMMIT") : Now(Refused()); }
 
@@ -130,9 +131,16 @@ class PostgreSql final : public Database {
     while (WaitForAnswer()) {
       Rows next(PQgetResult(connection_));
       if (next == nullptr) return last;
-      if (const ExecStatusType copies = PQresultStatus(next.get()); copies == PGRES_COPY_IN || copies == PGRES_COPY_OUT)
-        ::shutdown(PQsocket(connection_), SHUT_RDWR);  // the program has left in the middle of it
-      if (PQresultStatus(next.get()) == PGRES_TUPLES_OK) wrote_ = PQgetvalue(next.get(), 0, 0)[0] == 't';
+      const ExecStatusType status = PQresultStatus(next.get());
+      if (status == PGRES_COPY_IN || status == PGRES_COPY_OUT || status == PGRES_COPY_BOTH) {
+        // The program has left a COPY unfinished. libpq repeats this result until it sees the connection end.
+        ::shutdown(PQsocket(connection_), SHUT_RDWR);
+        while (PQconsumeInput(connection_) == 1) continue;
+        return nullptr;
+      }
+      // The rows may also be those of a query that the program has not read.
+      if (status == PGRES_TUPLES_OK && PQntuples(next.get()) > 0 && PQnfields(next.get()) > 0)
+        wrote_ = PQgetvalue(next.get(), 0, 0)[0] == 't';
       last = std::move(next);
     }
     return nullptr;

@@ -54,9 +54,10 @@ class Database {
   using Answer = std::function<DatabaseAnswer()>;  // called once
   virtual ~Database() = default;
   virtual Answer Start(const Branch& branch) = 0;  // what the program does next on its connection belongs to the branch
-  virtual Answer Prepare() = 0;      // from the yes on it can be committed, even if this program and that database die
-  virtual Answer Commit() = 0;       // what is prepared
-  virtual Answer RollBack() = 0;     // whatever there is of it, prepared or not
+  virtual Answer Prepare() = 0;  // from the yes on it can be committed, even if this program and that database die
+  virtual Answer Commit() = 0;   // what is prepared
+  // Whatever there is of it, prepared or not. With kYes, `why` describes any changes that could not be undone.
+  virtual Answer RollBack() = 0;
   virtual Answer CommitAlone() = 0;  // instead of Prepare: nobody else takes part
 
   // For what is known at once.
@@ -94,7 +95,8 @@ struct Ended {
   bool committed() const { return outcome == Outcome::kCommitted; }
 
   Outcome outcome = Outcome::kUnknown;
-  std::string why = {};             // it was not committed, for people
+  // Why it was not committed, for people. It also names each database that could not roll back all changes.
+  std::string why = {};
   bool conditions_failed = false;   // those on keys: they can be read again, and all of it repeated
   std::vector<StepResult> results;  // of the steps on keys; none where their answer was lost
   // Databases that did not say that they have done as decided. `quorate dtx recover` sees to it.

@@ -184,6 +184,37 @@ void WhoOnlyRead(Shop& shop) {
   Expect(!wrote("SELECT 1") && !wrote("DELETE FROM account WHERE id = 0"), "who only read waits for the outcome");
 }
 
+void RollBackAfterUnreadResults(Shop& shop) {
+  for (const char* query : {"SELECT * FROM account WHERE id = 0", "SELECT FROM account", "SELECT * FROM account"}) {
+    Transaction unread = Transaction::Begin(shop.store, shop.both()).value();
+    shop.Move();
+    PQsendQuery(shop.pg, query);
+    mysql_query(shop.my, "SELECT * FROM account");
+    const Ended ended = unread.RollBack();
+    Expect(ended.outcome == Outcome::kAborted && ended.pending.empty(), ended.why);
+    Expect(PQtransactionStatus(shop.pg) == PQTRANS_IDLE && shop.Ask("SELECT @@in_transaction") == "0", "still open");
+  }
+  for (const char* copy : {"COPY account FROM STDIN", "COPY account TO STDOUT"}) {
+    Transaction unfinished = Transaction::Begin(shop.store, shop.both()).value();
+    PQclear(PQexec(shop.pg, copy));
+    Expect(unfinished.RollBack().outcome == Outcome::kAborted, "an unfinished COPY was not rolled back");
+    PQreset(shop.pg);
+  }
+}
+
+void RollBackNamesRemainingChanges(Shop& shop) {
+  mysql_query(shop.my, "CREATE TABLE journal (id INT) ENGINE = MyISAM");
+  for (const bool one_phase : {false, true}) {
+    for (const bool writes : {true, false}) {
+      Transaction one = Transaction::Begin(shop.store, {{"stock", shop.stock}}, {.one_phase = one_phase}).value();
+      mysql_query(shop.my, writes ? "INSERT INTO journal VALUES (1)" : "DELETE FROM account");
+      const std::string why = one.RollBack("no").why;
+      Expect(why == (writes ? "no; stock: changes to non-transactional tables were not rolled back" : "no"), why);
+    }
+  }
+  mysql_query(shop.my, "DROP TABLE journal");
+}
+
 void Cases(Shop& shop) {
   const std::string timeouts =
       "SELECT CONCAT(@@wait_timeout, '/', @@lock_wait_timeout, '/', @@innodb_lock_wait_timeout)";
@@ -245,6 +276,8 @@ void Cases(Shop& shop) {
   Expect(Transaction::Begin(shop.store, {}).value().Commit(Txn().Then(Put{"plain"})).committed(), "keys alone");
   BesideSlowOnes(shop);
   WhoOnlyRead(shop);
+  RollBackAfterUnreadResults(shop);
+  RollBackNamesRemainingChanges(shop);
   TimeoutsOfSession(shop);
   std::cout << "good\n";
 }

@@ -125,6 +125,10 @@ class Transaction::Impl {
   void Because(const std::string& why) {
     if (told_.why.empty()) told_.why = why;
   }
+  void NoteRemainingChanges(const std::string& database, const DatabaseAnswer& rolled_back) {
+    if (rolled_back.word != Word::kYes || rolled_back.why.empty()) return;
+    told_.why += (told_.why.empty() ? "" : "; ") + database + ": " + rolled_back.why;
+  }
 
   const std::shared_ptr<Client::Core> core_;
   TransactionOptions options_;
@@ -263,6 +267,7 @@ Ended Transaction::Impl::EndAlone(const Txn* keys) {
   told_.outcome = keys == nullptr || said.word == Word::kNo ? Outcome::kAborted
                   : said.word == Word::kUnknown             ? Outcome::kUnknown
                                                             : Outcome::kCommitted;
+  if (keys == nullptr) NoteRemainingChanges(name, said);
   if (!said.why.empty()) Because(name + ": " + said.why);
   return std::move(told_);
 }
@@ -321,6 +326,7 @@ Database::Answer Transaction::Impl::Tell(const txn::Order& order) {
 }
 
 txn::Said Transaction::Impl::Hear(const txn::Order& order, const DatabaseAnswer& answer) {
+  if (order.step == txn::Step::kRollBack) NoteRemainingChanges(order.database, answer);
   if (answer.word == Word::kNo || answer.word == Word::kUnknown) {
     if (order.step != txn::Step::kPrepare) told_.pending.push_back(order.database);
     Because(order.database + ": " + answer.why);
