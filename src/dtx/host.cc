@@ -11,6 +11,10 @@ std::uint64_t WallMs() {
       std::chrono::duration_cast<milliseconds>(std::chrono::system_clock::now().time_since_epoch()).count());
 }
 
+std::uint64_t MonotonicMs() {
+  return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch() / std::chrono::milliseconds(1));
+}
+
 std::uint64_t Random() {
   std::random_device device;  // one object may not be used by two threads
   return std::uint64_t{device()} << 32 | device();

@@ -5,7 +5,8 @@
 
 namespace quorate::dtx {
 
-std::uint64_t WallMs();  // since 1970
-std::uint64_t Random();  // for new names
+std::uint64_t WallMs();       // since 1970
+std::uint64_t MonotonicMs();  // for durations
+std::uint64_t Random();       // for new names
 
 }  // namespace quorate::dtx
