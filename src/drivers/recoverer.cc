@@ -107,10 +107,10 @@ class Worker {
     return *prepared;
   }
   void Check() {
-    if (dtx::WallMs() < checked_ms_ + kCheckMs) return;
+    if (dtx::MonotonicMs() < next_check_ms_) return;
     const Result<std::vector<std::string>> obstacles = database_->Obstacles();
     if (!obstacles.ok()) return;  // the list fails as well, and that is told
-    checked_ms_ = dtx::WallMs();
+    next_check_ms_ = dtx::MonotonicMs() + kCheckMs;
     for (const std::string& obstacle : *obstacles) LogWarn(name_ + " cannot take part: " + obstacle);
     const std::lock_guard lock(mutex_);
     obstacle_ = obstacles->empty() ? "" : obstacles->front();
@@ -119,7 +119,7 @@ class Worker {
   const std::string name_;
   const std::unique_ptr<Database> database_;
   Inbox& inbox_;
-  std::uint64_t checked_ms_ = 0;
+  std::uint64_t next_check_ms_ = 0;
   std::mutex mutex_;
   std::condition_variable any_;
   std::deque<txn::Ask> asks_;
@@ -140,8 +140,8 @@ class Place {
   }
   // Whether it is ours, for the next seconds at least.
   bool Hold() {
-    if (dtx::WallMs() < renewed_ms_ + kRenewMs && lease_ != 0) return held_;
-    renewed_ms_ = dtx::WallMs();
+    if (dtx::MonotonicMs() < renewed_ms_ + kRenewMs && lease_ != 0) return held_;
+    renewed_ms_ = dtx::MonotonicMs();
     if (lease_ != 0) {
       const auto renewed = store_.LeaseKeepAliveOnce(lease_);
       if (!renewed.ok() || renewed->ttl() <= 0) lease_ = 0;
@@ -263,8 +263,8 @@ class Reporter {
       if (!report.trouble.empty()) now.insert(name + ": " + report.trouble);
       if (!report.refusal.empty()) now.insert(name + " does not let go of a branch: " + report.refusal);
     }
-    if (dtx::WallMs() >= repeated_ms_ + kCheckMs) {
-      repeated_ms_ = dtx::WallMs();
+    if (dtx::MonotonicMs() >= repeated_ms_ + kCheckMs) {
+      repeated_ms_ = dtx::MonotonicMs();
       for (const std::string& line : now) said_.erase(line);
     }
     for (const auto& [name, report] : reports) {
@@ -322,15 +322,15 @@ void Recover(client::EtcdClient& store, const std::string& name, const std::vect
       std::this_thread::sleep_for(milliseconds(500));
       continue;
     }
-    if (!recovery || dtx::WallMs() > identified_ms + options.interval_ms) {
+    if (!recovery || dtx::MonotonicMs() > identified_ms + options.interval_ms) {
       ledger.ForgetIdentity();
       const Result<txn::LedgerIdentity> identity = ledger.Identify();
       if (!identity.ok()) continue;
       if (!recovery) recovery.emplace(identity->service, identity->restored, names, options);
       recovery->SetRestored(identity->restored);
-      identified_ms = dtx::WallMs();
+      identified_ms = dtx::MonotonicMs();
     }
-    for (txn::Ask& ask : recovery->Next(dtx::WallMs())) {
+    for (txn::Ask& ask : recovery->Next(dtx::MonotonicMs())) {
       const auto* list = std::get_if<txn::AskPrepared>(&ask.what);
       const auto* end = std::get_if<txn::AskEnd>(&ask.what);
       if (list == nullptr && end == nullptr) {
@@ -340,10 +340,10 @@ void Recover(client::EtcdClient& store, const std::string& name, const std::vect
       }
     }
     if (std::optional<Answered> answered = inbox.Take(milliseconds(200))) {
-      recovery->On(answered->ticket, answered->answer, dtx::WallMs());
+      recovery->On(answered->ticket, answered->answer, dtx::MonotonicMs(), dtx::WallMs());
     }
-    if (dtx::WallMs() < looked_ms + kLookMs) continue;
-    looked_ms = dtx::WallMs();
+    if (dtx::MonotonicMs() < looked_ms + kLookMs) continue;
+    looked_ms = dtx::MonotonicMs();
     reporter.Say(recovery->reports());
     txn::Report report = txn::MakeReport(name, recovery->reports());
     for (txn::DatabaseLine& line : report.databases) {

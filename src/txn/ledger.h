@@ -86,7 +86,7 @@ struct Entry {
   std::uint32_t attempt = 1;
   std::vector<std::string> databases;  // ascending
   std::uint64_t begun_ms = 0;
-  std::uint64_t limit_ms = 0;  // from then on it may be aborted by anybody
+  std::uint64_t limit_ms = 0;  // by the same clock as begun_ms; limit_timers.h decides when it has expired
   Revision created = 0;
   Outcome outcome = Outcome::kOpen;
   std::uint64_t decided_ms = 0;

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "txn/limit_timers.h"
 #include "txn/names.h"
 #include "txn/recovery.h"
 #include "txn/report.h"
@@ -229,7 +230,10 @@ struct RecoveryTest : LedgerTest {
         if (std::holds_alternative<AskEntries>(ask.what) || std::holds_alternative<AskOpen>(ask.what)) {
           std::vector<StoredValue> found;
           store.Read(AllEntries(""), &found);
-          answer = ParseEntries(found);
+          std::vector<Entry> entries = ParseEntries(found);
+          if (std::holds_alternative<AskOpen>(ask.what))
+            std::erase_if(entries, [](const Entry& one) { return one.outcome != Outcome::kOpen && !one.by_person; });
+          answer = entries;
         }
         if (const auto* oldest = std::get_if<AskOldest>(&ask.what)) {
           std::vector<Entry> page = Behind(oldest->after);
@@ -239,13 +243,16 @@ struct RecoveryTest : LedgerTest {
         if (const auto* forget = std::get_if<AskForget>(&ask.what)) {
           for (const Entry& entry : forget->entries) store.Run(Forget(entry));
         }
+        if (const auto* expire = std::get_if<AskExpire>(&ask.what)) expired.push_back(expire->id);
         if (const auto* end = std::get_if<AskEnd>(&ask.what)) ends.push_back(*end);
-        recovery->On(ask.ticket, answer, now_ms);
+        recovery->On(ask.ticket, answer, now_ms, now_ms + wall_ahead_ms);
       }
     }
     return ends;
   }
-  bool away = false;  // the databases
+  bool away = false;                 // the databases
+  std::uint64_t wall_ahead_ms = 0;   // of the monotonic clock
+  std::vector<std::string> expired;  // ids that recovery has asked to abort
 };
 
 TEST_F(RecoveryTest, ABranchThatTheLedgerDoesNotKnowIsShownAndLeftAlone) {
@@ -261,6 +268,7 @@ TEST_F(RecoveryTest, AfterARestoreNothingIsRolledBackAndWhatCommittedIsCommitted
   ASSERT_TRUE(Start(aborted).result().ok());
   store.cluster = 8;
   Recovery recovery(who().service, who().restored, {"a"}, {});
+  Look(&recovery, {Branch(kId), Branch(aborted)}, 5'000);  // starts their timers
   const std::vector<AskEnd> ends = Look(&recovery, {Branch(kId), Branch(aborted)}, 10'000);
   ASSERT_EQ(ends.size(), 1);
   EXPECT_TRUE(ends[0].commit);
@@ -282,10 +290,12 @@ TEST_F(RecoveryTest, WhatAPersonDecidesAndADatabaseDoesNotHoldIsReported) {
   ASSERT_EQ(resolve(kId), Outcome::kAbort);
   ASSERT_EQ(resolve(alone), Outcome::kAbort);
   Recovery first(who().service, 0, {"a", "b"}, {});
+  Look(&first, {Branch(kId), Branch(alone)}, 5'000);  // starts their timers
   // That it was there is noted before it goes, so that one who follows knows it, too.
   EXPECT_THAT(Look(&first, {Branch(kId), Branch(alone)}, 10'000), testing::IsEmpty());
   EXPECT_THAT(Read().found, testing::ElementsAre("a"));
   Recovery another(who().service, 0, {"a", "b"}, {});
+  Look(&another, {Branch(kId), Branch(alone)}, 15'000);
   EXPECT_THAT(Look(&another, {Branch(kId), Branch(alone)}, 20'000), testing::SizeIs(2));
   for (std::uint64_t now_ms = 30'000; now_ms <= 50'000; now_ms += 10'000) Look(&another, {}, now_ms);
   EXPECT_THAT(Read().missing, testing::ElementsAre("b"));
@@ -303,6 +313,7 @@ TEST_F(RecoveryTest, EachAttemptHasItsOwnOutcome) {
   ASSERT_TRUE(Commit("d1", true, 2).result().ok());
   const BranchName name{who().service, kId, 2, "a"};
   Recovery recovery(who().service, 0, {"a"}, {});
+  Look(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 5'000);  // starts their timers
   const std::vector<AskEnd> ends = Look(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 10'000);
   ASSERT_EQ(ends.size(), 2);
   EXPECT_TRUE(ends[0].commit);
@@ -315,6 +326,63 @@ TEST_F(RecoveryTest, UntilItsLimitATransactionIsItsPrograms) {
   Recovery recovery(who().service, 0, {"a"}, {});
   EXPECT_THAT(Look(&recovery, {Branch(kId)}, 999), testing::IsEmpty());
   EXPECT_THAT(Look(&recovery, {Branch(kId)}, 999 + 5'000), testing::SizeIs(1));
+}
+
+TEST_F(RecoveryTest, LimitExpiresAfterItsDurationWhateverTheClockSkew) {
+  constexpr std::uint64_t kBegunMs = 100'000'000;
+  ASSERT_TRUE(::quorate::txn::Run(&store, Begin(who(), {kId, {"a"}, kBegunMs, kBegunMs + 2'000})).result().ok());
+  for (const std::uint64_t wall_ms : {std::uint64_t{0}, kBegunMs - 30'000, kBegunMs + 30'000, 2 * kBegunMs}) {
+    wall_ahead_ms = wall_ms;
+    expired.clear();
+    Recovery recovery(who().service, 0, {"a"}, {});
+    Look(&recovery, {Branch(kId)}, 0);
+    EXPECT_EQ(recovery.due_ms(), 2'000);
+    Look(&recovery, {Branch(kId)}, 1'999);
+    EXPECT_THAT(expired, testing::IsEmpty());
+    Look(&recovery, {Branch(kId)}, 2'000);
+    EXPECT_THAT(expired, testing::Contains(kId));
+  }
+}
+
+TEST(LimitTimers, TimersOfFinishedTransactionsAreDroppedAndOthersKeepRunning) {
+  LimitTimers timers;
+  Entry slow;
+  slow.limit_ms = 3'600'000;
+  for (std::uint64_t now_ms = 0; now_ms <= slow.limit_ms; now_ms += 1'000) {
+    Entry brief;
+    brief.id = std::to_string(now_ms);
+    EXPECT_EQ(timers.RemainingMs(brief, now_ms), 0);
+    ASSERT_EQ(timers.RemainingMs(slow, now_ms), slow.limit_ms - now_ms);
+    ASSERT_LE(timers.size(), 1'202);
+  }
+}
+
+TEST_F(RecoveryTest, UnknownDatabaseIsReportedUntilNoTransactionNamesIt) {
+  for (std::size_t i = 0; i < 2 * kPage; ++i)
+    ASSERT_TRUE(Start("1766327211000-" + std::to_string(i), {"a"}).result().ok());
+  ASSERT_TRUE(Start(kId, {"a", "typo"}).result().ok());
+  ASSERT_TRUE(Commit().result().ok());
+  Recovery recovery(who().service, 0, {"a"}, {.page = kPage});
+  std::uint64_t now_ms = 0;
+  for (; now_ms < 15'000; now_ms += 5'000) Look(&recovery, {}, now_ms);
+  for (; now_ms < 60'000; now_ms += 5'000) {
+    ASSERT_THAT(recovery.reports().at("typo").trouble, testing::HasSubstr(kId));
+    Look(&recovery, {}, now_ms);
+  }
+  store.Run(Forget(Read()));
+  for (; now_ms < 90'000; now_ms += 5'000) Look(&recovery, {}, now_ms);
+  EXPECT_THAT(recovery.reports(), testing::ElementsAre(testing::Key("a")));
+}
+
+TEST_F(RecoveryTest, OperatorsOutcomeForAnUnknownTransactionIsKeptUntilEveryDatabaseAnswers) {
+  ASSERT_TRUE(::quorate::txn::Run(&store, Decide(who(), {.id = kId, .why = "ann: x", .by_person = true})).adopted());
+  Recovery recovery(who().service, 0, {"a"}, {});
+  std::uint64_t now_ms = 0;
+  for (away = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) Look(&recovery, {}, now_ms);
+  EXPECT_EQ(Read().outcome, Outcome::kCommit);
+  away = false;
+  for (int round = 0; round < 3; ++round) Look(&recovery, {}, now_ms += 5'000);
+  EXPECT_THAT(Behind(""), testing::IsEmpty());
 }
 
 TEST_F(RecoveryTest, OutcomesAreForgottenAsFastAsTheyCome) {
@@ -348,9 +416,9 @@ TEST_F(RecoveryTest, ADatabaseThatDoesNotAnswerHoldsUpNoOther) {
   std::uint64_t of_a = 0;
   for (const Ask& ask : recovery.Next(0)) {
     const auto* list = std::get_if<AskPrepared>(&ask.what);
-    if (list == nullptr) recovery.On(ask.ticket, std::vector<Entry>(), 0);
+    if (list == nullptr) recovery.On(ask.ticket, std::vector<Entry>(), 0, 0);
     if (list != nullptr && list->database == "a") of_a = ask.ticket;
-    if (list != nullptr && list->database == "b") recovery.On(ask.ticket, std::vector<Prepared>(), 0);
+    if (list != nullptr && list->database == "b") recovery.On(ask.ticket, std::vector<Prepared>(), 0, 0);
   }
   int looks_at_b = 0;
   for (const Ask& ask : recovery.Next(60'000)) {
@@ -358,7 +426,7 @@ TEST_F(RecoveryTest, ADatabaseThatDoesNotAnswerHoldsUpNoOther) {
     looks_at_b += list != nullptr && list->database == "b";
   }
   EXPECT_EQ(looks_at_b, 1);
-  recovery.On(of_a, Status::Unavailable("connection refused"), 60'000);
+  recovery.On(of_a, Status::Unavailable("connection refused"), 60'000, 60'000);
   EXPECT_EQ(recovery.reports().at("a").trouble, "connection refused");
 }
 

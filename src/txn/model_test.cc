@@ -241,7 +241,7 @@ class Model {
       if (waits) {
         world->flights.push_back({std::move(ask), std::nullopt});
       } else {
-        world->recovery.On(ask.ticket, Serve(world, ask.what), world->now_ms);
+        world->recovery.On(ask.ticket, Serve(world, ask.what), world->now_ms, world->now_ms);
         TakeAsks(world);
       }
     }
@@ -249,7 +249,7 @@ class Model {
   void Arrive(World* world, std::size_t i) {
     const Flight flight = world->flights[i];
     world->flights.erase(world->flights.begin() + static_cast<std::ptrdiff_t>(i));
-    world->recovery.On(flight.ask.ticket, *flight.answer, world->now_ms);
+    world->recovery.On(flight.ask.ticket, *flight.answer, world->now_ms, world->now_ms);
     if (world->recovery.due_ms() > world->now_ms) TakeAsks(world);
   }
 
@@ -311,10 +311,13 @@ class Model {
 
   Answer Serve(World* world, const Question& question) {
     ModelStore& store = world->store;
-    const auto read = [&store](const KeyRange& range) {
+    const auto read = [&store, world](const KeyRange& range) {
       std::vector<StoredValue> found;
       store.Read(range, &found);
-      return ParseEntries(found);
+      std::vector<Entry> entries = ParseEntries(found);
+      // Recovery counts a limit from its first sight. This makes it expire at kLimitMs, without spending a look.
+      for (Entry& entry : entries) entry.begun_ms = world->now_ms;
+      return entries;
     };
     if (const auto* list = std::get_if<AskPrepared>(&question)) {
       const ModelDatabase& database = world->databases.at(list->database);

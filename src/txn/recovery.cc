@@ -1,16 +1,19 @@
 #include "txn/recovery.h"
 
 #include <algorithm>
+#include <limits>
 #include <set>
 #include <string_view>
 #include <utility>
 
 #include "base/bug.h"
+#include "txn/retention.h"
 
 namespace quorate::txn {
 namespace {
 
-constexpr std::size_t kPagesMax = 50;  // of what waits to be forgotten
+constexpr std::size_t kPagesMax = 50;             // of what waits to be forgotten
+constexpr std::size_t kUnknownDatabasesMax = 32;  // bounds the report, because clients choose the names
 
 bool Has(const std::vector<std::string>& names, const std::string& name) {
   return std::find(names.begin(), names.end(), name) != names.end();
@@ -47,6 +50,8 @@ std::vector<Ask> Recovery::Next(std::uint64_t now_ms) {
     Put(AskOpen{});
     open_asked_ = count_;
     if (candidates_.empty()) Put(AskOldest{oldest_after_});
+    Put(AskOldest{audit_after_});
+    pending_.at(last_ticket_).audit = true;
   }
   return std::exchange(asks_, {});
 }
@@ -59,7 +64,8 @@ std::uint64_t Recovery::due_ms() const {
   return due;
 }
 
-void Recovery::On(std::uint64_t ticket, const Answer& answer, std::uint64_t now_ms) {
+void Recovery::On(std::uint64_t ticket, const Answer& answer, std::uint64_t now_ms, std::uint64_t wall_ms) {
+  wall_ms_ = wall_ms;
   const auto found = pending_.find(ticket);
   if (found == pending_.end()) return;  // answered twice
   const Pending asked = std::move(found->second);
@@ -68,14 +74,18 @@ void Recovery::On(std::uint64_t ticket, const Answer& answer, std::uint64_t now_
   const auto* entries = std::get_if<std::vector<Entry>>(&answer);
   if (asked.database.empty()) {
     if (std::holds_alternative<AskOpen>(asked.what) && entries != nullptr) OnOpen(*entries, now_ms);
-    if (std::holds_alternative<AskOldest>(asked.what) && entries != nullptr) OnOldest(*entries, now_ms);
+    if (std::holds_alternative<AskOldest>(asked.what) && entries != nullptr)
+      asked.audit ? OnAudit(*entries) : OnOldest(*entries);
     return;
   }
   Look& look = looks_.at(asked.database);
   if (std::holds_alternative<AskPrepared>(asked.what)) {
+    look.expiry_ms = std::numeric_limits<std::uint64_t>::max();
     OnListed(asked.database, &look, answer);
   } else if (std::holds_alternative<AskEntries>(asked.what) && entries != nullptr) {
     OnKnown(asked.database, &look, *entries, now_ms);
+  } else if (std::holds_alternative<AskEntries>(asked.what)) {
+    look.report.in_doubt = look.listed;  // the ledger did not answer
   } else if (const auto* expire = std::get_if<AskExpire>(&asked.what)) {
     Entry entry;
     entry.id = expire->id;
@@ -94,6 +104,17 @@ void Recovery::On(std::uint64_t ticket, const Answer& answer, std::uint64_t now_
   }
   if (look.waiting > 0) --look.waiting;
   if (look.waiting == 0) Release(asked.database, &look, now_ms);
+}
+
+// If the limit has not expired, lowers `*next_poll_ms` to the moment when it will.
+bool Recovery::LimitExpired(const Entry& entry, std::uint64_t now_ms, std::uint64_t* next_poll_ms) {
+  // After an outage, a decided transaction need not wait for its whole limit again. Ending it early changes no outcome.
+  if (entry.outcome != Outcome::kOpen && wall_ms_ > entry.limit_ms + kIdAheadMs) return true;
+  const std::uint64_t remaining_ms = limits_.RemainingMs(entry, now_ms);
+  if (remaining_ms == 0) return true;
+  const std::uint64_t pause_ms = std::max(remaining_ms, options_.interval_ms / 10);  // tiny limits cause no busy loop
+  *next_poll_ms = std::min(*next_poll_ms, now_ms + pause_ms);
+  return false;
 }
 
 // ---- A look at a database
@@ -140,7 +161,7 @@ void Recovery::OnKnown(const std::string& database, Look* look, const std::vecto
 
 void Recovery::Judge(const std::string& database, Look* look, const Prepared& branch, const Entry& entry,
                      std::uint64_t now_ms) {
-  if (now_ms < entry.limit_ms) {  // its program is at it, and would find nothing to end
+  if (!LimitExpired(entry, now_ms, &look->expiry_ms)) {  // its program is at it, and would find nothing to end
     look->report.in_doubt.push_back(branch);
     return;
   }
@@ -175,7 +196,7 @@ void Recovery::End(const std::string& database, Look* look, const Prepared& bran
 
 void Recovery::Release(const std::string& database, Look* look, std::uint64_t now_ms) {
   look->under_way = false;
-  look->due_ms = now_ms + options_.interval_ms;
+  look->due_ms = std::min(look->expiry_ms, now_ms + options_.interval_ms);
   reports_[database] = look->report;
   reports_[database].missing = missing_[database];
   ForgetWhatHasEnded();
@@ -192,17 +213,18 @@ void Recovery::OnOpen(const std::vector<Entry>& entries, std::uint64_t now_ms) {
     });
   });
   for (const Entry& entry : entries) {
+    ReportUnknownDatabases(entry);
     if (entry.by_person) FollowPerson(entry, now_ms);
     if (entry.outcome != Outcome::kOpen) continue;
     if (oldest_open_ms_ == 0 || entry.begun_ms < oldest_open_ms_) oldest_open_ms_ = entry.begun_ms;
-    if (now_ms >= entry.limit_ms && !FromBefore(entry)) Put(AskExpire{entry.id, entry.attempt});
+    if (LimitExpired(entry, now_ms, &ledger_due_ms_) && !FromBefore(entry)) Put(AskExpire{entry.id, entry.attempt});
   }
 }
 
 void Recovery::FollowPerson(const Entry& entry, std::uint64_t now_ms) {
   std::map<std::string, std::uint64_t>& lacks = people_[{entry.id, entry.attempt}];
   const std::uint64_t first = lacks.emplace("", count_).first->second;
-  if (now_ms < entry.limit_ms) return;
+  if (!LimitExpired(entry, now_ms, &ledger_due_ms_)) return;
   Entry seen = entry;
   bool everywhere = true;
   for (const std::string& name : entry.databases) {
@@ -223,16 +245,37 @@ void Recovery::FollowPerson(const Entry& entry, std::uint64_t now_ms) {
   }
 }
 
-void Recovery::OnOldest(const std::vector<Entry>& entries, std::uint64_t now_ms) {
+void Recovery::OnAudit(const std::vector<Entry>& entries) {
+  for (const Entry& entry : entries) ReportUnknownDatabases(entry);
+  audit_after_ = entries.size() >= options_.page ? entries.back().id : "";
+  if (!audit_after_.empty()) return;
+  std::erase_if(reports_, [this](const auto& report) {
+    return !looks_.contains(report.first) && !unknown_databases_.contains(report.first);
+  });
+  unknown_databases_.clear();
+}
+
+void Recovery::ReportUnknownDatabases(const Entry& entry) {
+  for (const std::string& name : entry.databases) {
+    if (looks_.contains(name) || !IsDatabaseName(name) || unknown_databases_.size() >= kUnknownDatabasesMax) continue;
+    unknown_databases_.insert(name);
+    std::string& problem = reports_[name].trouble;
+    if (!problem.empty()) continue;
+    problem = "transaction " + entry.id +
+              " names this database, but recovery's file of databases does not, so its branches are never ended";
+  }
+}
+
+void Recovery::OnOldest(const std::vector<Entry>& entries) {
   // What cannot go, since its database is away, holds up nothing behind it.
   // Ids begin with their time: behind a young one nothing is old.
   const bool more =
-      entries.size() >= options_.page && MadeAtMs(entries.back().id).value_or(0) + options_.retention_ms <= now_ms;
+      entries.size() >= options_.page && MadeAtMs(entries.back().id).value_or(0) + options_.retention_ms <= wall_ms_;
   oldest_after_ = more ? entries.back().id : "";
   const std::size_t before = candidates_.size();
   for (const Entry& entry : entries) {
     const std::uint64_t over = std::max(entry.decided_ms, entry.ended_ms);
-    if (entry.outcome == Outcome::kOpen || now_ms < over + options_.retention_ms || FromBefore(entry)) continue;
+    if (entry.outcome == Outcome::kOpen || wall_ms_ < over + options_.retention_ms || FromBefore(entry)) continue;
     candidates_.push_back({entry, count_});
   }
   // Programs may decide many pages between two looks, and as many have to go.
@@ -241,14 +284,17 @@ void Recovery::OnOldest(const std::vector<Entry>& entries, std::uint64_t now_ms)
 }
 
 bool Recovery::HasEnded(const Candidate& candidate) const {
-  return std::all_of(candidate.entry.databases.begin(), candidate.entry.databases.end(),
-                     [this, &candidate](const std::string& name) {
-                       const auto look = looks_.find(name);
-                       // Of a database that is not configured any more nobody can say it: a person resolves it.
-                       if (look == looks_.end()) return false;
-                       if (look->second.began <= candidate.read && !QUORATE_BUG(txn_early_list_believed)) return false;
-                       return !Lists(look->second.listed, candidate.entry);
-                     });
+  const Entry& entry = candidate.entry;
+  // Of a database that is not configured any more nobody can say it: a person resolves it.
+  if (!std::ranges::all_of(entry.databases, [this](const std::string& name) { return looks_.contains(name); }))
+    return false;
+  return std::ranges::all_of(looks_, [&](const auto& named) {
+    const auto& [name, look] = named;
+    // An operator's outcome for an unknown transaction names no databases, so any of them may hold a branch.
+    const bool must_confirm = Has(entry.databases, name) || (entry.by_person && entry.databases.empty());
+    if (must_confirm && look.began <= candidate.read && !QUORATE_BUG(txn_early_list_believed)) return false;
+    return !Lists(look.listed, entry);
+  });
 }
 
 void Recovery::ForgetWhatHasEnded() {

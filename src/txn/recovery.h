@@ -2,8 +2,8 @@
 // what databases still hold prepared as the ledger says, and forgets what has ended.
 //
 // Driven by quorate-drivers, one at a time in a cluster (two would do no harm). It says what to ask of the ledger and
-// of the databases; each question gets one answer, late, in any order, or an error. The clock is an argument, and
-// decides only how soon something is asked. Plain values; no thread rule.
+// of the databases; each question gets one answer, late, in any order, or an error. The clocks are arguments, and
+// decide only how soon something is asked. `now_ms` is monotonic. Plain values; no thread rule.
 //
 // Invariants:
 //  1. A branch is ended only as an outcome in the ledger says, which was read after the branch was seen.
@@ -19,6 +19,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -26,6 +27,7 @@
 
 #include "base/result.h"
 #include "txn/ledger.h"
+#include "txn/limit_timers.h"
 #include "txn/names.h"
 
 namespace quorate::txn {
@@ -103,10 +105,11 @@ class Recovery {
 
   // What to ask now. Call it after each answer, and when due() has come.
   std::vector<Ask> Next(std::uint64_t now_ms);
-  void On(std::uint64_t ticket, const Answer& answer, std::uint64_t now_ms);
+  void On(std::uint64_t ticket, const Answer& answer, std::uint64_t now_ms, std::uint64_t wall_ms);
   std::uint64_t due_ms() const;                                  // when Next has something to ask without an answer
   void SetRestored(Revision restored) { restored_ = restored; }  // 0: a person has looked
 
+  // Has the configured databases, and those that transactions name although they are not configured.
   const std::map<std::string, DatabaseReport>& reports() const { return reports_; }
   std::uint64_t oldest_open_ms() const { return oldest_open_ms_; }  // when it was begun; 0: none is open
   std::string Describe() const;                                     // equal where the future is: for models
@@ -120,6 +123,7 @@ class Recovery {
     std::uint64_t asked = 0;       // by count_, of the list that is under way
     std::vector<Prepared> listed;  // ours, of the last whole list
     std::size_t waiting = 0;       // branches that are being ended, and what they wait for
+    std::uint64_t expiry_ms = 0;   // when the first limit of a listed branch expires
     DatabaseReport report;
   };
   struct Candidate {  // to be forgotten, once its databases lack it
@@ -130,6 +134,7 @@ class Recovery {
     Question what;
     std::string database;  // of a look; empty: of the ledger's own round
     Prepared branch;       // that an AskExpire of a look is about
+    bool audit = false;    // an AskOldest that looks for unknown databases
   };
 
   void Put(Question what, std::string database = {}, Prepared branch = {});
@@ -140,7 +145,10 @@ class Recovery {
   void Release(const std::string& database, Look* look, std::uint64_t now_ms);
   void OnOpen(const std::vector<Entry>& entries, std::uint64_t now_ms);
   void FollowPerson(const Entry& entry, std::uint64_t now_ms);
-  void OnOldest(const std::vector<Entry>& entries, std::uint64_t now_ms);
+  bool LimitExpired(const Entry& entry, std::uint64_t now_ms, std::uint64_t* next_poll_ms);
+  void OnAudit(const std::vector<Entry>& entries);
+  void ReportUnknownDatabases(const Entry& entry);
+  void OnOldest(const std::vector<Entry>& entries);
   void ForgetWhatHasEnded();
   bool HasEnded(const Candidate& candidate) const;
   bool FromBefore(const Entry& entry) const { return restored_ != 0 && entry.created <= restored_; }
@@ -160,6 +168,11 @@ class Recovery {
   std::map<std::pair<std::string, std::uint32_t>, std::map<std::string, std::uint64_t>> people_;
   std::map<std::string, std::vector<std::string>> missing_;  // for the reports
   std::string oldest_after_;
+  LimitTimers limits_;
+  std::uint64_t wall_ms_ = 0;  // at the last answer
+  // The audit reads the whole ledger, one page per round, to find decided transactions that name unknown databases.
+  std::string audit_after_;
+  std::set<std::string> unknown_databases_;  // seen since the audit last started from the beginning
   std::uint64_t ledger_due_ms_ = 0;
   std::uint64_t oldest_open_ms_ = 0;
   std::map<std::string, DatabaseReport> reports_;
