@@ -22,6 +22,8 @@ namespace quorate::drivers {
 inline constexpr int kPatienceSeconds = 10;
 
 using dtx::DatabaseConfig;
+using dtx::DatabaseHost;
+using dtx::Parameter;
 using dtx::Statement;
 
 // Its own connection, for one transaction. What is not prepared is gone with it.
@@ -29,7 +31,13 @@ class Session {
  public:
   virtual ~Session() = default;
   virtual quorate::Database& branch() = 0;
-  virtual Status Execute(const Statement& statement) = 0;
+  // Begins the branch.
+  virtual DatabaseAnswer Start(const Branch& name) { return branch().Start(name)(); }
+  // Returns the number of rows that the statement matched or returned. Fails if the statement has ended the
+  // transaction.
+  virtual Result<std::uint64_t> Execute(const Statement& statement) = 0;
+  // Rolls the branch back. Returns a description of the changes that remain, or an empty string if there are none.
+  virtual std::string RollBack() = 0;
 };
 
 class Database {
@@ -37,12 +45,30 @@ class Database {
   virtual ~Database() = default;
   // Why it cannot take part, each with what to change there; empty: it can.
   virtual Result<std::vector<std::string>> Obstacles() = 0;
+  // Fails unless a primary answers. Recovery takes a list as proof that the branches missing from it have ended.
   virtual Result<std::vector<txn::Prepared>> ListPrepared() = 0;
   // NOT_FOUND: it says that there is none, which only a later list can prove.
   virtual Status End(const txn::Prepared& branch, bool commit) = 0;
   // `patience_seconds`: for each statement, in the place of kPatienceSeconds.
   virtual Result<std::unique_ptr<Session>> Open(int patience_seconds) = 0;
 };
+
+// Tries the hosts in turn, starting at `*primary`, and stores the index of the first host that `connect` accepts there.
+// `connect` must fail for a standby. If all hosts fail, the error has the reason of each.
+template <class Connect>
+auto ConnectToPrimary(const std::vector<DatabaseHost>& hosts, std::size_t* primary, const Connect& connect)
+    -> decltype(connect(hosts.front())) {
+  if (hosts.size() == 1) return connect(hosts.front());
+  std::string reasons = "no listed host is a reachable primary";
+  for (std::size_t tried = 0; tried < hosts.size(); ++tried, *primary = (*primary + 1) % hosts.size()) {
+    const DatabaseHost& host = hosts[*primary];
+    auto connection = connect(host);
+    if (connection.ok()) return connection;
+    reasons += "; " + host.name + (host.port == 0 ? "" : ":" + std::to_string(host.port)) + ": " +
+               connection.status().message();
+  }
+  return Status::Unavailable(reasons);
+}
 
 std::unique_ptr<Database> MakePostgres(DatabaseConfig config);
 std::unique_ptr<Database> MakeMariaDb(DatabaseConfig config);

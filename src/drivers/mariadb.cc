@@ -2,7 +2,7 @@
 #include <quorate/mariadb.h>
 
 #include <algorithm>
-#include <cstring>
+#include <cstdlib>
 #include <utility>
 
 #include "drivers/database.h"
@@ -31,12 +31,13 @@ Status StatusOf(unsigned code, const char* why) {
   return code == kUnknownXid ? Status::NotFound(why) : Status::FailedPrecondition(why);
 }
 
-Result<Connection> Connect(const DatabaseConfig& config, int patience_seconds = kPatienceSeconds) {
+Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& host, int patience_seconds) {
   Connection connection(mysql_init(nullptr));
   if (connection == nullptr) return Status::ResourceExhausted("no memory for a connection");
   const auto patience = static_cast<unsigned>(patience_seconds);
   for (const mysql_option option : {MYSQL_OPT_CONNECT_TIMEOUT, MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT})
     mysql_optionsv(connection.get(), option, &patience);
+  mysql_optionsv(connection.get(), MYSQL_SET_CHARSET_NAME, "utf8mb4");  // of the steps file
   if (!config.ca_file.empty()) {
     const my_bool verify = 1;
     mysql_optionsv(connection.get(), MYSQL_OPT_SSL_CA, config.ca_file.c_str());
@@ -44,10 +45,11 @@ Result<Connection> Connect(const DatabaseConfig& config, int patience_seconds = 
   }
   if (!config.cert_file.empty()) mysql_optionsv(connection.get(), MYSQL_OPT_SSL_CERT, config.cert_file.c_str());
   if (!config.key_file.empty()) mysql_optionsv(connection.get(), MYSQL_OPT_SSL_KEY, config.key_file.c_str());
-  const bool socket = config.host.starts_with('/');
-  if (mysql_real_connect(connection.get(), socket ? nullptr : config.host.c_str(), config.user.c_str(),
-                         config.password.c_str(), config.database.c_str(), config.port,
-                         socket ? config.host.c_str() : nullptr, 0) == nullptr) {
+  const bool socket = host.name.starts_with('/');
+  // With CLIENT_FOUND_ROWS an UPDATE counts the rows that it matches, as in PostgreSQL.
+  if (mysql_real_connect(connection.get(), socket ? nullptr : host.name.c_str(), config.user.c_str(),
+                         config.password.c_str(), config.database.c_str(), host.port,
+                         socket ? host.name.c_str() : nullptr, CLIENT_FOUND_ROWS) == nullptr) {
     return Status::Unavailable(mysql_error(connection.get()));
   }
   return connection;
@@ -62,13 +64,93 @@ Result<Rows> Ask(MYSQL* connection, const std::string& text) {
   return rows;
 }
 
+// Returns the last column of the first row, or an empty string if there is none or it is NULL.
+Result<std::string> AskValue(MYSQL* connection, const std::string& text) {
+  const Result<Rows> rows = Ask(connection, text);
+  if (!rows.ok()) return rows.status();
+  const MYSQL_ROW row = *rows == nullptr ? nullptr : mysql_fetch_row(rows->get());
+  const char* const value = row == nullptr ? nullptr : row[mysql_num_fields(rows->get()) - 1];
+  return std::string(value == nullptr ? "" : value);
+}
+
+// A replica may lag behind its primary, and ending a branch on a replica would break replication.
+Status RefuseReplica(MYSQL* connection) {
+  const Result<std::string> read_only = AskValue(connection, "SELECT @@read_only");
+  if (!read_only.ok()) return read_only.status();
+  if (*read_only == "0" || *read_only == "OFF") return Status::Ok();
+  return Status::Unavailable(
+      "the server is a standby (read_only is on): add the primary to `host` in the file of databases");
+}
+
+Result<Connection> FindPrimary(const DatabaseConfig& config, std::size_t* primary, int patience_seconds) {
+  return ConnectToPrimary(config.hosts, primary, [&](const DatabaseHost& host) -> Result<Connection> {
+    Result<Connection> connection = Connect(config, host, patience_seconds);
+    if (connection.ok()) RETURN_IF_ERROR(RefuseReplica(connection->get()));
+    return connection;
+  });
+}
+
+// MariaDB calculates in floating point if an operand is text, so numbers are bound with their types. `integer` is the
+// buffer for an integer or a boolean.
+MYSQL_BIND Bind(const Parameter& parameter, long long* integer) {
+  using Type = Parameter::Type;
+  MYSQL_BIND bind{};
+  if (parameter.type == Type::kInteger || parameter.type == Type::kBoolean) {
+    *integer = parameter.text == "true" ? 1 : std::strtoll(parameter.text.c_str(), nullptr, 10);
+    bind.buffer_type = MYSQL_TYPE_LONGLONG;
+    bind.buffer = integer;
+  } else {
+    bind.buffer_type = parameter.type == Type::kDecimal ? MYSQL_TYPE_NEWDECIMAL : MYSQL_TYPE_STRING;
+    bind.buffer = const_cast<char*>(parameter.text.data());
+    bind.buffer_length = parameter.text.size();
+  }
+  return bind;
+}
+
 class MariaDbSession final : public Session {
  public:
-  explicit MariaDbSession(Connection connection) : connection_(std::move(connection)), branch_(connection_.get()) {}
+  MariaDbSession(Connection connection, DatabaseConfig config, std::size_t primary)
+      : connection_(std::move(connection)), config_(std::move(config)), primary_(primary), branch_(connection_.get()) {}
 
   quorate::Database& branch() override { return branch_; }
 
-  Status Execute(const Statement& statement) override {
+  Result<std::uint64_t> Execute(const Statement& statement) override {
+    Result<std::uint64_t> rows = Run(statement);
+    // A deadlock rolls the transaction back, and the warning comes with the failed statement.
+    if (!rows.ok()) rolled_back_partly_ = branch_.WarnedOfPartialRollback();
+    if (rows.ok() && (connection_->server_status & SERVER_STATUS_IN_TRANS) == 0)
+      return Status::FailedPrecondition("a statement has ended the transaction: " + statement.text);
+    return rows;
+  }
+
+  std::string RollBack() override {
+    const DatabaseAnswer answer = branch_.RollBack()();
+    // A stored procedure or a compound statement can commit the branch, and then fail or start another.
+    const Result<std::string> commits = AskValue(connection_.get(), "SHOW SESSION STATUS LIKE 'Com\\_xa\\_commit'");
+    if (commits.ok() && *commits != "0") return "the statements before the one that ran XA COMMIT";
+    const bool answered = answer.word == DatabaseAnswer::Word::kYes;
+    const bool certain = rolled_back_partly_ || (answered && !answer.why.empty());
+    if (answered && !certain) return {};
+    const std::string tables = NonTransactionalTables();
+    if (certain) return "changes to non-transactional tables" + (tables.empty() ? "" : "; the database has " + tables);
+    if (tables.empty()) return {};
+    return "any changes to non-transactional tables (the connection was lost); the database has " + tables;
+  }
+
+ private:
+  // The server's warning names no table. Uses a new connection, because the session's connection may be lost.
+  std::string NonTransactionalTables() {
+    const Result<Connection> connection = FindPrimary(config_, &primary_, kPatienceSeconds);
+    if (!connection.ok()) return {};
+    const Result<std::string> tables =
+        AskValue(connection->get(),
+                 "SELECT GROUP_CONCAT(table_name, ' (', engine, ')' ORDER BY table_name SEPARATOR ', ') "
+                 "FROM information_schema.tables JOIN information_schema.engines USING (engine) "
+                 "WHERE table_schema = DATABASE() AND transactions = 'NO'");
+    return tables.ok() ? *tables : "";
+  }
+
+  Result<std::uint64_t> Run(const Statement& statement) {
     const std::unique_ptr<MYSQL_STMT, FreeStatement> prepared(mysql_stmt_init(connection_.get()));
     if (prepared == nullptr) return Status::ResourceExhausted("no memory for a statement");
     const auto failed = [&prepared] {
@@ -79,21 +161,27 @@ class MariaDbSession final : public Session {
       return Status::InvalidArgument("the statement has " + std::to_string(mysql_stmt_param_count(prepared.get())) +
                                      " marks (?) and " + std::to_string(statement.parameters.size()) + " parameters");
     }
+    std::vector<long long> integers(statement.parameters.size());
     std::vector<MYSQL_BIND> binds(statement.parameters.size());
-    for (std::size_t i = 0; i < binds.size(); ++i) {
-      std::memset(&binds[i], 0, sizeof binds[i]);
-      binds[i].buffer_type = MYSQL_TYPE_STRING;
-      binds[i].buffer = const_cast<char*>(statement.parameters[i].data());
-      binds[i].buffer_length = statement.parameters[i].size();
-    }
+    for (std::size_t i = 0; i < binds.size(); ++i) binds[i] = Bind(statement.parameters[i], &integers[i]);
     if (!binds.empty() && mysql_stmt_bind_param(prepared.get(), binds.data()) != 0) return failed();
     if (mysql_stmt_execute(prepared.get()) != 0) return failed();
-    mysql_stmt_free_result(prepared.get());
-    return Status::Ok();
+    // An error can follow the first rows, or the first result set of a stored procedure.
+    for (;;) {
+      const bool has_rows = mysql_stmt_field_count(prepared.get()) != 0;
+      if (has_rows && mysql_stmt_store_result(prepared.get()) != 0) return failed();
+      const std::uint64_t rows =
+          has_rows ? mysql_stmt_num_rows(prepared.get()) : mysql_stmt_affected_rows(prepared.get());
+      if (mysql_stmt_more_results(prepared.get()) == 0) return rows;
+      mysql_stmt_free_result(prepared.get());
+      if (mysql_stmt_next_result(prepared.get()) != 0) return failed();
+    }
   }
 
- private:
   const Connection connection_;
+  const DatabaseConfig config_;
+  std::size_t primary_;
+  bool rolled_back_partly_ = false;
   quorate::MariaDb branch_;
 };
 
@@ -122,6 +210,11 @@ class MariaDb final : public Database {
   Result<std::vector<txn::Prepared>> ListPrepared() override {
     const Result<Rows> rows = Run("XA RECOVER");
     if (!rows.ok()) return rows.status();
+    // A switchover demotes the primary without closing its connections.
+    if (Status primary = RefuseReplica(connection_.get()); !primary.ok()) {
+      connection_.reset();
+      return primary;
+    }
     std::vector<txn::Prepared> prepared;
     while (const MYSQL_ROW row = mysql_fetch_row(rows->get())) {
       const unsigned long* const lengths = mysql_fetch_lengths(rows->get());
@@ -144,15 +237,17 @@ class MariaDb final : public Database {
   }
 
   Result<std::unique_ptr<Session>> Open(int patience_seconds) override {
-    Result<Connection> connection = Connect(config_, patience_seconds);
+    Result<Connection> connection = FindPrimary(config_, &primary_, patience_seconds);
     if (!connection.ok()) return connection.status();
-    return std::unique_ptr<Session>(std::make_unique<MariaDbSession>(*std::move(connection)));
+    // Outside strict mode the server cuts or replaces values that a column cannot store, and only warns.
+    RETURN_IF_ERROR(Ask(connection->get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
+    return std::unique_ptr<Session>(std::make_unique<MariaDbSession>(*std::move(connection), config_, primary_));
   }
 
  private:
   Result<Rows> Run(const std::string& text) {
     if (connection_ == nullptr) {
-      Result<Connection> connection = Connect(config_);
+      Result<Connection> connection = FindPrimary(config_, &primary_, kPatienceSeconds);
       if (!connection.ok()) return connection.status();
       connection_ = *std::move(connection);
     }
@@ -162,6 +257,7 @@ class MariaDb final : public Database {
   }
 
   const DatabaseConfig config_;
+  std::size_t primary_ = 0;  // index in config_.hosts
   Connection connection_;
 };
 

@@ -3,6 +3,7 @@
 #include <quorate/postgresql.h>
 #include <sys/socket.h>
 
+#include <cstdlib>
 #include <utility>
 
 #include "drivers/database.h"
@@ -24,7 +25,7 @@ std::string Trimmed(std::string text) {
   return text;
 }
 
-Result<Connection> Connect(const DatabaseConfig& config) {
+Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& host) {
   std::vector<const char*> names;
   std::vector<const char*> values;
   const auto add = [&](const char* name, const std::string& value) {
@@ -32,13 +33,14 @@ Result<Connection> Connect(const DatabaseConfig& config) {
     names.push_back(name);
     values.push_back(value.c_str());
   };
-  const std::string port = config.port == 0 ? "" : std::to_string(config.port);
+  const std::string port = host.port == 0 ? "" : std::to_string(host.port);
   const std::string patience = std::to_string(kPatienceSeconds);
   const std::string name = "quorate";
+  const std::string encoding = "UTF8";  // of the steps file; the server converts to its own encoding, or refuses
   const std::string verify = config.ca_file.empty() ? "" : "verify-full";
   // A server that has gone without a word is noticed, too.
   const std::string probe = "2";
-  add("host", config.host);
+  add("host", host.name);
   add("port", port);
   add("user", config.user);
   add("password", config.password);
@@ -52,6 +54,7 @@ Result<Connection> Connect(const DatabaseConfig& config) {
   add("keepalives_interval", probe);
   add("keepalives_count", probe);
   add("application_name", name);
+  add("client_encoding", encoding);
   names.push_back(nullptr);
   values.push_back(nullptr);
   Connection connection(PQconnectdbParams(names.data(), values.data(), 0));
@@ -77,18 +80,20 @@ Result<Rows> Receive(PGconn* connection, int patience_seconds) {
     if (next == nullptr) return last;
     if (const ExecStatusType status = PQresultStatus(next.get()); status == PGRES_COPY_IN || status == PGRES_COPY_OUT)
       return give_up("a step has no STDIN or STDOUT to COPY with");
+    if (PQresultStatus(next.get()) == PGRES_PIPELINE_SYNC) return next;
     last = std::move(next);
   }
 }
 
-Result<Rows> Ask(PGconn* connection, const Statement& statement, int patience_seconds = kPatienceSeconds) {
+bool Send(PGconn* connection, const Statement& statement) {
   std::vector<const char*> values;
   values.reserve(statement.parameters.size());
-  for (const std::string& value : statement.parameters) values.push_back(value.c_str());
-  if (PQsendQueryParams(connection, statement.text.c_str(), static_cast<int>(values.size()), nullptr, values.data(),
-                        nullptr, nullptr, 0) == 0) {
-    return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
-  }
+  for (const Parameter& value : statement.parameters) values.push_back(value.text.c_str());
+  return PQsendQueryParams(connection, statement.text.c_str(), static_cast<int>(values.size()), nullptr, values.data(),
+                           nullptr, nullptr, 0) == 1;
+}
+
+Result<Rows> ReceiveRows(PGconn* connection, int patience_seconds) {
   Result<Rows> rows = Receive(connection, patience_seconds);
   if (!rows.ok()) return rows;
   const ExecStatusType status = PQresultStatus(rows->get());
@@ -98,6 +103,11 @@ Result<Rows> Ask(PGconn* connection, const Statement& statement, int patience_se
   const char* const code = PQresultErrorField(rows->get(), PG_DIAG_SQLSTATE);
   if (code != nullptr && std::string_view(code) == "42704") return Status::NotFound(why);  // no such prepared one
   return Status::FailedPrecondition(why);
+}
+
+Result<Rows> Ask(PGconn* connection, const Statement& statement, int patience_seconds = kPatienceSeconds) {
+  if (!Send(connection, statement)) return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
+  return ReceiveRows(connection, patience_seconds);
 }
 
 // Statements that take no parameters, such as PREPARE TRANSACTION: names are quoted here.
@@ -114,20 +124,79 @@ std::string QuotedName(PGconn* connection, const std::string& name) {
   return copy;
 }
 
+// Runs `statement` as `role` (a quoted name), and leaves the session's role as it was.
+//
+// COMMIT PREPARED cannot run in a transaction block, so SET LOCAL is no option. A pooler in transaction mode could hand
+// the server connection to an application between a SET ROLE and its RESET ROLE. A pooler does so only after the server
+// has answered a Sync message. All statements therefore go in one pipeline, and the only Sync follows RESET ROLE.
+//
+// After an error the caller must close the connection. The pooler then closes its busy server connection, too.
+Status RunAsRole(PGconn* connection, const std::string& role, const std::string& statement) {
+  const auto broken = [connection] { return Status::Unavailable(Trimmed(PQerrorMessage(connection))); };
+  const std::string grant = ": say there GRANT " + role + " TO " + QuotedName(connection, PQuser(connection));
+  const std::string set_role = "SET ROLE " + role;
+  if (PQenterPipelineMode(connection) != 1) return broken();
+  for (const std::string& text : std::vector<std::string>{"BEGIN", set_role, "COMMIT", statement, "RESET ROLE"}) {
+    if (!Send(connection, {text}) || PQsendFlushRequest(connection) != 1 || PQflush(connection) != 0) return broken();
+    const Status done = ReceiveRows(connection, kPatienceSeconds).status();
+    if (text == set_role && done.code() == StatusCode::kFailedPrecondition)
+      return Status::FailedPrecondition(done.message() + grant);
+    RETURN_IF_ERROR(done);
+  }
+  if (PQpipelineSync(connection) != 1) return broken();
+  RETURN_IF_ERROR(Receive(connection, kPatienceSeconds).status());
+  return PQexitPipelineMode(connection) == 1 ? Status::Ok() : broken();
+}
+
+// A standby lists no prepared transactions, although its primary holds them.
+Status RefuseStandby(const PGresult* in_recovery) {
+  if (PQntuples(in_recovery) > 0 && PQgetvalue(in_recovery, 0, 0)[0] == 'f') return Status::Ok();
+  return Status::Unavailable("the server is a standby: add the primary to `host` in the file of databases");
+}
+
 class PostgresSession final : public Session {
  public:
   PostgresSession(Connection connection, int patience_seconds)
       : connection_(std::move(connection)), patience_seconds_(patience_seconds), branch_(connection_.get()) {}
 
   quorate::Database& branch() override { return branch_; }
-  Status Execute(const Statement& statement) override {
-    return Ask(connection_.get(), statement, patience_seconds_).status();
+
+  // The server reports each change of application_name, and undoes SET LOCAL when the transaction ends. So the name
+  // shows without a query that the transaction is the same. A query would make a later SET TRANSACTION fail.
+  DatabaseAnswer Start(const Branch& name) override {
+    DatabaseAnswer started = Session::Start(name);
+    if (started.word != DatabaseAnswer::Word::kYes) return started;
+    const Result<Rows> named = Ask(connection_.get(), {"SET LOCAL application_name = '" + std::string(kMarker) + "'"});
+    return named.ok() ? started : DatabaseAnswer{DatabaseAnswer::Word::kNo, named.status().message()};
+  }
+
+  Result<std::uint64_t> Execute(const Statement& statement) override {
+    const Result<Rows> rows = Ask(connection_.get(), statement, patience_seconds_);
+    if (!rows.ok()) return rows.status();
+    const std::string_view tag = PQcmdStatus(rows->get());
+    const char* const name = PQparameterStatus(connection_.get(), "application_name");
+    // ROLLBACK TO SAVEPOINT has the same tag as ROLLBACK AND CHAIN, and COMMIT AND CHAIN leaves a transaction open.
+    if (tag == "ROLLBACK" && (name == nullptr || name != kMarker))
+      return Status::FailedPrecondition("a statement has rolled the transaction back");
+    if (tag == "COMMIT" || PQtransactionStatus(connection_.get()) != PQTRANS_INTRANS) {
+      remaining_ = "the statements before this one, which ran " + std::string(tag) + ": " + statement.text;
+      return Status::FailedPrecondition("a statement has ended the transaction");
+    }
+    return std::uint64_t{std::strtoull(PQcmdTuples(rows->get()), nullptr, 10)};
+  }
+
+  std::string RollBack() override {
+    (void)branch_.RollBack()();
+    return remaining_;
   }
 
  private:
+  static constexpr std::string_view kMarker = "quorate dtx run";
+
   const Connection connection_;
   const int patience_seconds_;
   PostgreSql branch_;
+  std::string remaining_;
 };
 
 class Postgres final : public Database {
@@ -154,57 +223,70 @@ class Postgres final : public Database {
 
   Result<std::vector<txn::Prepared>> ListPrepared() override {
     // Those of other databases of the same server can only be ended over a connection to them.
-    const Result<Rows> rows = Run({"SELECT gid, owner FROM pg_prepared_xacts WHERE database = current_database()", {}});
+    // The same query checks the server's role, because a pooler may send each query to another server.
+    const Result<Rows> rows =
+        Run({"SELECT pg_is_in_recovery(), gid, NULLIF(owner, current_user) FROM (SELECT) one "
+             "LEFT JOIN pg_prepared_xacts ON database = current_database()"});
     if (!rows.ok()) return rows.status();
+    if (Status primary = RefuseStandby(rows->get()); !primary.ok()) {
+      connection_.reset();
+      return primary;
+    }
     std::vector<txn::Prepared> prepared;
-    for (int i = 0; i < PQntuples(rows->get()); ++i) {
-      const std::string raw = PQgetvalue(rows->get(), i, 0);
-      prepared.push_back({raw, PQgetvalue(rows->get(), i, 1), txn::ParsePostgresName(raw)});
+    for (int i = 0; i < PQntuples(rows->get()) && PQgetisnull(rows->get(), i, 1) == 0; ++i) {
+      const std::string raw = PQgetvalue(rows->get(), i, 1);
+      prepared.push_back({raw, PQgetvalue(rows->get(), i, 2), txn::ParsePostgresName(raw)});
     }
     return prepared;
   }
 
   Status End(const txn::Prepared& branch, bool commit) override {
-    Status connected = Run({"SELECT 1", {}}).status();
-    if (!connected.ok()) return connected;
-    // Only who prepared it may end it.
-    const std::string owner = QuotedName(connection_.get(), branch.owner);
-    if (Status role = Run({"SET ROLE " + owner, {}}).status(); !role.ok()) {
-      if (connection_ == nullptr) return role;
-      return Status::FailedPrecondition(role.message() + ": say there GRANT " + owner + " TO " +
-                                        QuotedName(connection_.get(), PQuser(connection_.get())));
-    }
-    Status ended =
-        Run({(commit ? "COMMIT PREPARED " : "ROLLBACK PREPARED ") + Quoted(connection_.get(), branch.raw), {}})
-            .status();
-    if (connection_ != nullptr) (void)Run({"RESET ROLE", {}});
+    RETURN_IF_ERROR(EnsureConnected());
+    const std::string end =
+        (commit ? "COMMIT PREPARED " : "ROLLBACK PREPARED ") + Quoted(connection_.get(), branch.raw);
+    if (branch.owner.empty()) return Run({end}).status();
+    // Only the role that prepared a branch may end it.
+    Status ended = RunAsRole(connection_.get(), QuotedName(connection_.get(), branch.owner), end);
+    if (!ended.ok()) connection_.reset();
     return ended;
   }
 
   Result<std::unique_ptr<Session>> Open(int patience_seconds) override {
-    Result<Connection> connection = Connect(config_);
+    Result<Connection> connection = FindPrimary();
     if (!connection.ok()) return connection.status();
     return std::unique_ptr<Session>(std::make_unique<PostgresSession>(*std::move(connection), patience_seconds));
   }
 
  private:
+  Result<Connection> FindPrimary() {
+    return ConnectToPrimary(config_.hosts, &primary_, [this](const DatabaseHost& host) -> Result<Connection> {
+      Result<Connection> connection = Connect(config_, host);
+      if (!connection.ok()) return connection;
+      const Result<Rows> in_recovery = Ask(connection->get(), {"SELECT pg_is_in_recovery()"});
+      if (!in_recovery.ok()) return in_recovery.status();
+      RETURN_IF_ERROR(RefuseStandby(in_recovery->get()));
+      return connection;
+    });
+  }
+
+  Status EnsureConnected() {
+    if (connection_ != nullptr) return Status::Ok();
+    Result<Connection> connection = FindPrimary();
+    if (!connection.ok()) return connection.status();
+    connection_ = *std::move(connection);
+    return Status::Ok();
+  }
+
+  // Sets nothing in the session: behind a pooler, applications share the server connection.
   Result<Rows> Run(const Statement& statement) {
-    if (connection_ == nullptr) {
-      Result<Connection> connection = Connect(config_);
-      if (!connection.ok()) return connection.status();
-      connection_ = *std::move(connection);
-      const std::string patience = std::to_string(kPatienceSeconds) + "s";
-      if (Result<Rows> set = Ask(connection_.get(), {"SET statement_timeout = '" + patience + "'", {}}); !set.ok()) {
-        connection_.reset();
-        return set.status();
-      }
-    }
+    RETURN_IF_ERROR(EnsureConnected());
     Result<Rows> rows = Ask(connection_.get(), statement);
     if (!rows.ok() && rows.status().code() == StatusCode::kUnavailable) connection_.reset();
     return rows;
   }
 
   const DatabaseConfig config_;
+  std::size_t primary_ = 0;  // index in config_.hosts
   Connection connection_;
 };
 

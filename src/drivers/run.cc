@@ -27,7 +27,13 @@ struct Part {
   std::unique_ptr<Database> database;
   std::unique_ptr<Session> session;
   txn::BranchName name;
-  std::string why;  // the first that went wrong
+  std::string why;        // the first that went wrong
+  std::string remaining;  // describes the changes that a rollback did not undo
+
+  void RollBack() {
+    if (session != nullptr) remaining = session->RollBack();
+    session.reset();
+  }
 
   txn::Said Heard(const DatabaseAnswer& answer) {
     if (why.empty()) why = answer.why;
@@ -46,7 +52,8 @@ std::string DigestOf(const Steps& steps) {
     add('d', one.database);
     for (const Statement& statement : one.statements) {
       add('s', statement.text);
-      for (const std::string& parameter : statement.parameters) add('p', parameter);
+      for (const Parameter& parameter : statement.parameters) add('p', parameter.text);
+      if (statement.rows) add('r', std::to_string(*statement.rows));
     }
   }
   for (Steps::OfSpace one : steps.spaces) {
@@ -54,6 +61,13 @@ std::string DigestOf(const Steps& steps) {
     add('k', one.part.SerializeAsString());
   }
   return txn::DigestOf(all);
+}
+
+Status ExecuteAndCountRows(Session& session, const Statement& statement) {
+  const Result<std::uint64_t> rows = session.Execute(statement);
+  if (!rows.ok() || !statement.rows || *rows == *statement.rows) return rows.status();
+  return Status::FailedPrecondition("expected rows = " + std::to_string(*statement.rows) +
+                                    ", but the statement matched " + std::to_string(*rows) + ": " + statement.text);
 }
 
 class Runner {
@@ -64,7 +78,7 @@ class Runner {
         spaces_(store, steps.spaces, options.limit_ms),
         steps_(steps),
         options_(options),
-        began_ms_(dtx::WallMs()) {
+        began_ms_(dtx::MonotonicMs()) {
     for (const Steps::OfDatabase& one : steps.databases) {
       Part& part = parts_[one.database];
       part.steps = &one;
@@ -74,7 +88,7 @@ class Runner {
       names_.push_back(one.database);
     }
     std::sort(names_.begin(), names_.end());
-    id_ = options.id.empty() ? txn::MakeTransactionId(began_ms_, dtx::Random()) : options.id;
+    id_ = options.id.empty() ? txn::MakeTransactionId(dtx::WallMs(), dtx::Random()) : options.id;
   }
 
   int Run() {
@@ -97,7 +111,7 @@ class Runner {
           AskLedger(order, &core);
         }
       }
-      if (dtx::WallMs() > began_ms_ + 2 * options_.limit_ms) core.GiveUp();
+      if (dtx::MonotonicMs() > began_ms_ + 2 * options_.limit_ms) core.GiveUp();
     }
     return Tell(core.outcome());
   }
@@ -114,8 +128,7 @@ class Runner {
       case txn::Step::kCommit:
         return part.Heard(part.session->branch().Commit()());
       default:
-        if (part.session != nullptr) (void)part.session->branch().RollBack()();
-        part.session.reset();
+        part.RollBack();
         return txn::Said::kYes;
     }
   }
@@ -144,13 +157,16 @@ class Runner {
     part->session = *std::move(session);
     const txn::BranchName& name = part->name;
     DatabaseAnswer started =
-        part->session->branch().Start({txn::kXaFormat, txn::GlobalPart(name), name.database, txn::PostgresName(name),
-                                       std::chrono::milliseconds(options_.limit_ms)})();
-    if (started.word != DatabaseAnswer::Word::kYes) return started;
+        part->session->Start({txn::kXaFormat, txn::GlobalPart(name), name.database, txn::PostgresName(name),
+                              std::chrono::milliseconds(options_.limit_ms)});
+    if (started.word != DatabaseAnswer::Word::kYes) {
+      part->session.reset();
+      return started;
+    }
     for (const Statement& statement : part->steps->statements) {
-      const Status done = part->session->Execute(statement);
+      const Status done = ExecuteAndCountRows(*part->session, statement);
       if (done.ok()) continue;
-      part->session.reset();  // its locks go now, however long the other databases work
+      part->RollBack();  // its locks go now, however long the other databases work
       return no(done);
     }
     return {};
@@ -203,6 +219,17 @@ class Runner {
     core->On(order, lost ? txn::Said::kUnknown : txn::Said::kNo);
   }
 
+  // Returns whether there are any. A database is only rolled back if the transaction cannot commit.
+  bool PrintRemainingChanges() const {
+    bool any = false;
+    for (const auto& [name, part] : parts_) {
+      if (part.remaining.empty()) continue;
+      std::printf("aborted, but not rolled back in %s: %s\n", name.c_str(), part.remaining.c_str());
+      any = true;
+    }
+    return any;
+  }
+
   int Tell(txn::Outcome outcome) const {
     if (before_ != txn::Outcome::kOpen) outcome = before_;
     for (const auto& [name, part] : parts_) {
@@ -211,6 +238,7 @@ class Runner {
     if (!spaces_why_.empty()) std::fprintf(stderr, "%s\n", spaces_why_.c_str());
     if (!why_.empty()) std::fprintf(stderr, "%s\n", why_.c_str());
     if (refused_) return 2;
+    if (PrintRemainingChanges()) return 4;
     switch (outcome) {
       case txn::Outcome::kCommit:
         std::puts("committed");
@@ -247,7 +275,8 @@ void Show(const Steps& steps) {
   for (const Steps::OfDatabase& one : steps.databases) {
     for (const Statement& statement : one.statements) {
       std::printf("%s: %s", one.database.c_str(), statement.text.c_str());
-      for (const std::string& parameter : statement.parameters) std::printf(" [%s]", parameter.c_str());
+      for (const Parameter& parameter : statement.parameters) std::printf(" [%s]", parameter.text.c_str());
+      if (statement.rows) std::printf(" (rows = %s)", std::to_string(*statement.rows).c_str());
       std::puts("");
     }
   }

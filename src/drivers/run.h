@@ -19,6 +19,7 @@ struct RunOptions {
   bool dry_run = false;
 };
 // Exit status: 0 committed, 1 aborted, 2 could not run, 3 nobody knows yet: ask for the id that was printed.
+// 4: aborted, but some changes were not rolled back.
 int RunSteps(const client::StoreAccess& store, const std::vector<DatabaseConfig>& databases, const dtx::Steps& steps,
              const RunOptions& options);
 

@@ -3,16 +3,16 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
-#include <cctype>
 #include <initializer_list>
 #include <optional>
-#include <sstream>
 #include <string_view>
 #include <utility>
 
 #include "base/prefix.h"
 #include "base/text.h"
+#include "dtx/sql_guard.h"
 #include "env/posix/file_bytes.h"
+#include "env/posix/host_port.h"
 #include "txn/ledger.h"
 #include "txn/names.h"
 
@@ -32,7 +32,7 @@ class Reader {
     const Result<std::string> text = ReadText(path);
     if (!text.ok()) return text.status();
     try {
-      return Reader(path, toml::parse(*text, path));
+      return Reader(path, *text, toml::parse(*text, path));
     } catch (const toml::parse_error& error) {
       return Status::InvalidArgument(path + ":" + std::to_string(error.source().begin.line) + ": " +
                                      std::string(error.description()));
@@ -58,6 +58,16 @@ class Reader {
     Wrong(node, what + " is a text: put it in quotes");
     return {};
   }
+  // Returns the characters of a floating-point number as the file has them. The parser's double has lost digits.
+  std::string_view NumberLiteral(const toml::node& node) const {
+    const toml::source_position begin = node.source().begin;
+    std::string_view rest = std::string_view(text_).substr(line_starts_.at(begin.line - 1));
+    for (toml::source_index column = 1; column < begin.column && !rest.empty(); ++column) {
+      rest.remove_prefix(1);
+      while (!rest.empty() && (rest.front() & 0xC0) == 0x80) rest.remove_prefix(1);  // a column is a UTF-8 character
+    }
+    return rest.substr(0, rest.find_first_of(", \t\r\n]#"));
+  }
   void OnlyThese(const toml::table& table, std::initializer_list<std::string_view> keys) {
     for (const auto& [key, value] : table) {
       if (std::find(keys.begin(), keys.end(), key.str()) != keys.end()) continue;
@@ -68,8 +78,14 @@ class Reader {
   }
 
  private:
-  Reader(std::string path, toml::table table) : path_(std::move(path)), table_(std::move(table)) {}
+  Reader(std::string path, std::string text, toml::table table)
+      : path_(std::move(path)), text_(std::move(text)), table_(std::move(table)) {
+    for (std::size_t at = text_.find('\n'); at != std::string::npos; at = text_.find('\n', at + 1))
+      line_starts_.push_back(at + 1);
+  }
   std::string path_;
+  std::string text_;
+  std::vector<std::size_t> line_starts_{0};
   toml::table table_;
   Status status_;
 };
@@ -83,13 +99,34 @@ std::string ReadPassword(Reader& reader, const toml::table& table) {
   return {};
 }
 
+// Parses the comma-separated list in `host`. An element without a port of its own gets `port`.
+std::vector<DatabaseHost> ReadHosts(Reader& reader, const toml::table& table, std::uint16_t port) {
+  const std::string list = reader.Text(table, "host");
+  std::vector<DatabaseHost> hosts;
+  for (std::size_t begin = 0; !list.empty() && begin <= list.size();) {
+    const std::size_t end = std::min(list.find(',', begin), list.size());
+    std::string name = list.substr(begin, end - begin);
+    begin = end + 1;
+    name.erase(0, name.find_first_not_of(' '));
+    if (name.empty()) reader.Wrong(*table.get("host"), "the list of hosts has an empty element");
+    const bool has_port = name.starts_with('[') || (!name.starts_with('/') && std::ranges::count(name, ':') == 1);
+    if (!has_port) {
+      hosts.push_back({std::move(name), port});
+    } else if (const Result<env::HostPort> address = env::ParseHostPort(name); address.ok()) {
+      hosts.push_back({address->host, address->port});
+    } else {
+      reader.Wrong(*table.get("host"), address.status().message());
+    }
+  }
+  return hosts;
+}
+
 DatabaseConfig ReadDatabase(Reader& reader, std::string name, const toml::table& table) {
   DatabaseConfig config;
   reader.OnlyThese(table,
                    {"kind", "host", "port", "user", "password-file", "database", "ca-file", "cert-file", "key-file"});
   config.name = std::move(name);
   config.kind = reader.Text(table, "kind");
-  config.host = reader.Text(table, "host");
   config.user = reader.Text(table, "user");
   config.database = reader.Text(table, "database");
   config.ca_file = reader.Text(table, "ca-file");
@@ -98,12 +135,12 @@ DatabaseConfig ReadDatabase(Reader& reader, std::string name, const toml::table&
   const auto port = table["port"].value<std::int64_t>();
   if (table.contains("port") && (!port || *port < 1 || *port > 65'535))
     reader.Wrong(*table.get("port"), "port is 1 to 65535");
-  config.port = static_cast<std::uint16_t>(port.value_or(0));
+  config.hosts = ReadHosts(reader, table, static_cast<std::uint16_t>(port.value_or(0)));
   if (!txn::IsDatabaseName(config.name))
     reader.Wrong(table, "a database's name is 1 to 32 letters, digits, '-', '_' or '.'");
   if (config.kind != "postgresql" && config.kind != "mariadb")
     reader.Wrong(table, config.name + " wants kind = \"postgresql\" or kind = \"mariadb\"");
-  if (config.host.empty())
+  if (config.hosts.empty())
     reader.Wrong(table, config.name + " wants host = \"...\": a name, an address, or the path of its socket");
   config.password = ReadPassword(reader, table);
   return config;
@@ -134,15 +171,6 @@ void ReadCompare(Reader& reader, const toml::table& table, etcdserverpb::Compare
   }
 }
 
-// As people write it out of habit. PostgreSQL would do so, whatever becomes of the other steps.
-bool EndsTransaction(std::string sql) {
-  for (char& c : sql) c = c == ';' ? ' ' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  std::string first;
-  std::istringstream(sql) >> first;
-  return first == "COMMIT" || first == "END" || first == "ABORT" ||
-         (first == "ROLLBACK" && sql.find(" TO ") == std::string::npos);
-}
-
 std::string ReadWrittenKey(Reader& reader, const toml::table& table, const std::string& step) {
   std::string key = reader.Text(table, "key");
   if (key.empty()) reader.Wrong(table, "a " + step + " wants a key");
@@ -151,23 +179,56 @@ std::string ReadWrittenKey(Reader& reader, const toml::table& table, const std::
   return key;
 }
 
+std::string ReadDecimal(Reader& reader, const toml::node& node) {
+  constexpr std::size_t kDigitsMax = 65;  // of MariaDB's DECIMAL, which would silently round a longer number
+  constexpr std::size_t kScaleMax = 38;
+  std::string text(reader.NumberLiteral(node));
+  std::erase_if(text, [](char c) { return c == '_' || c == '+'; });
+  const std::size_t point = text.find('.');
+  if (point == std::string::npos || text.find_first_not_of("-.0123456789") != std::string::npos ||
+      text.size() - (text.starts_with('-') ? 2 : 1) > kDigitsMax || text.size() - point - 1 > kScaleMax) {
+    reader.Wrong(node,
+                 "a decimal parameter has no exponent, at most 65 digits, and at most 38 of them after the point; "
+                 "put any other number in quotes");
+  }
+  return text;
+}
+
+Parameter ReadParameter(Reader& reader, const toml::node& node, SqlDialect dialect) {
+  using Type = Parameter::Type;
+  if (node.is_floating_point()) return {Type::kDecimal, ReadDecimal(reader, node)};
+  std::string text = reader.Text(node, "a parameter");
+  if (dialect == SqlDialect::kPostgres && text.find('\0') != std::string::npos)
+    reader.Wrong(node, "PostgreSQL cannot store a zero byte in text; for a bytea, write hexadecimal digits: '\\x00'");
+  return {node.is_integer() ? Type::kInteger : node.is_boolean() ? Type::kBoolean : Type::kText, std::move(text)};
+}
+
 void ReadStatement(Reader& reader, const toml::table& table, const std::vector<DatabaseConfig>& databases,
                    Steps* steps) {
-  reader.OnlyThese(table, {"database", "sql", "parameters"});
+  reader.OnlyThese(table, {"database", "sql", "parameters", "rows"});
   if (databases.empty()) reader.Wrong(table, "a statement wants --databases, the file that names the databases");
   const std::string name = reader.Text(table, "database");
-  if (std::none_of(databases.begin(), databases.end(), [&name](const auto& one) { return one.name == name; }))
-    reader.Wrong(table, "there is no database \"" + name + "\" in the file of databases");
-  Statement statement{reader.Text(table, "sql"), {}};
+  const auto database = std::ranges::find(databases, name, &DatabaseConfig::name);
+  if (database == databases.end())
+    return reader.Wrong(table, "there is no database \"" + name + "\" in the file of databases");
+  const SqlDialect dialect = database->kind == "mariadb" ? SqlDialect::kMariaDb : SqlDialect::kPostgres;
+  Statement statement{reader.Text(table, "sql")};
   if (statement.text.empty()) reader.Wrong(table, "a statement wants sql = \"...\"");
-  if (EndsTransaction(statement.text))
+  if (dialect == SqlDialect::kPostgres && statement.text.find('\0') != std::string::npos)
+    reader.Wrong(table, "the statement contains a zero byte, and PostgreSQL would ignore the text after it");
+  if (EndsTransaction(statement.text, dialect))
     reader.Wrong(table, "all steps commit or roll back together: leave this one out");
   if (const toml::node* const parameters = table.get("parameters")) {
     if (const toml::array* const list = parameters->as_array()) {
-      for (const toml::node& one : *list) statement.parameters.push_back(reader.Text(one, "a parameter"));
+      for (const toml::node& one : *list) statement.parameters.push_back(ReadParameter(reader, one, dialect));
     } else {
-      reader.Wrong(*parameters, "parameters is a list: [\"lamp\", \"2\"]");
+      reader.Wrong(*parameters, "parameters is a list: [\"lamp\", 2]");
     }
+  }
+  if (const toml::node* const rows = table.get("rows")) {
+    const std::int64_t count = rows->value_exact<std::int64_t>().value_or(-1);
+    if (count < 0) reader.Wrong(*rows, "rows is the number of rows that the statement must match: rows = 1");
+    statement.rows = static_cast<std::uint64_t>(count);
   }
   auto& all = steps->databases;
   auto of = std::find_if(all.begin(), all.end(), [&name](const auto& one) { return one.database == name; });
@@ -197,6 +258,7 @@ void ReadKeyStep(Reader& reader, std::string_view kind, const toml::table& table
   reader.OnlyThese(table, {"space", "key", "value"});
   etcdserverpb::PutRequest& put = *part->add_success()->mutable_request_put();
   put.set_key(ReadWrittenKey(reader, table, "put"));
+  if (!table.contains("value")) reader.Wrong(table, "a put needs a value; to store an empty one, write value = \"\"");
   put.set_value(reader.Text(table, "value"));
 }
 

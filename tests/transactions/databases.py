@@ -1,5 +1,6 @@
 """A PostgreSQL and a MariaDB of a test's own: made, started, killed and asked. Needs Debian's packages (tools/install-packages databases)."""
 import contextlib
+import copy
 import os
 import pathlib
 import shutil
@@ -8,8 +9,9 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "process"))
-from cluster import PATIENCE_SECONDS, free_ports, wait_for  # noqa: E402
+from cluster import PATIENCE_SECONDS, ROOT, free_ports, wait_for  # noqa: E402
 
+PGBOUNCER = ROOT / "build/pgbouncer/usr/sbin/pgbouncer"
 PREPARED_MAX = max(1_000, int(os.environ.get("QUORATE_BRANCHES", "0")) + 10)
 ACCOUNTS = "CREATE TABLE account (id INT PRIMARY KEY, amount INT NOT NULL CHECK (amount >= 0))"
 
@@ -93,6 +95,39 @@ class Postgres(Database):
 
     def prepared(self):
         return self.ask("SELECT gid FROM pg_prepared_xacts")
+
+    def on_another_port(self):
+        other = copy.copy(self)
+        (other.port,) = free_ports(1)
+        return other
+
+    @contextlib.contextmanager
+    def standby(self):
+        """Runs a streaming replica of this server."""
+        standby = self.on_another_port()
+        standby.data = self.directory / "standby"
+        subprocess.run([self.bin / "pg_basebackup", "-h", "127.0.0.1", "-p", str(self.port), "-U", "shop", "-D", standby.data, "-R", "-c", "fast",
+                        "--no-sync"], check=True, user=self.user, cwd=self.directory)
+        standby.start()
+        try:
+            yield standby
+        finally:
+            standby.kill()
+            shutil.rmtree(standby.data)
+
+    @contextlib.contextmanager
+    def pooler(self, user):
+        """Runs PgBouncer in transaction mode. All clients share one server connection of `user`."""
+        pooler, settings = self.on_another_port(), self.directory / "pgbouncer.ini"
+        settings.write_text(f"[databases]\nshop = host=127.0.0.1 port={self.port} user={user}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"
+                            f"listen_port = {pooler.port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 1\n")
+        with open(self.log, "ab") as log:
+            pooler.process = subprocess.Popen([PGBOUNCER, *(["-u", self.user] if self.user else []), settings], stdout=log, stderr=log)
+        try:
+            wait_for("PgBouncer", pooler.answers)
+            yield pooler
+        finally:
+            pooler.kill()
 
 
 class MariaDb(Database):

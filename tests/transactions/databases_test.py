@@ -3,16 +3,21 @@
 
 Usage: databases_test.py [case...]    exit status 77: the databases are not installed here
 """
+import base64
 import contextlib
+import os
+import pathlib
 import shutil
 import signal
 import subprocess
 import sys
+import threading
+import unittest.mock
 
 import databases
 from certificates import Ca
 from examples_test import cases
-from shop import PATIENCE_SECONDS, START, Shop, ask, run, statement, wait_for
+from shop import PATIENCE_SECONDS, QUORATE, START, Shop, ask, run, statement, wait_for
 
 
 def said(program):
@@ -177,6 +182,90 @@ def nobody_waits_for_a_lock_until_the_limit():
         shop.expect(0)
 
 
+def recovery_reports_a_standby_and_finds_the_primary_among_the_hosts():
+    with Shop() as shop:
+        shop.prepare(2)
+        with shop.orders.standby() as standby:
+            shop.stock.ask("SET GLOBAL read_only = ON")
+            shop.databases.write_text(standby.table() + shop.stock.table())
+            shop.recover()
+            wait_for("both standbys to be reported", lambda: shop.report().count("is a standby") == 2)
+            assert shop.orders.prepared() and shop.stock.prepared()
+            shop.recoverer.terminate()
+            shop.recoverer.wait()
+            shop.stock.ask("SET GLOBAL read_only = OFF")
+            (closed,) = databases.free_ports(1)
+            shop.databases.write_text("".join(one.table().replace('"127.0.0.1"', f'"127.0.0.1:{closed}, {other}127.0.0.1"')
+                                              for one, other in ((shop.orders, f"127.0.0.1:{standby.port},"), (shop.stock, ""))))
+            shop.recover()
+            wait_for("the primaries to end their branches", lambda: shop.in_doubt() == [])
+            assert shop.orders.amounts() == shop.stock.amounts() == [START, 2]
+            assert shop.transfer().returncode == 0
+            shop.stock.ask("SET GLOBAL read_only = ON")
+            wait_for("the demoted primary to be reported", lambda: shop.report().count("is a standby") == 1)
+            shop.stock.ask("SET GLOBAL read_only = OFF")
+
+
+def recovery_leaves_no_session_state_behind_a_pooler():
+    with Shop() as shop:
+        address = shop.cluster.members[0].etcd
+        shop.orders.ask("CREATE ROLE pooled LOGIN; CREATE ROLE teller ROLE pooled; CREATE ROLE stranger")
+        for owner in ["teller"] * 40 + ["stranger"]:  # recovery may not become the last one
+            (branch,) = ask(address, "dtx/begin", databases=["orders"], limit_ms=1)["branches"]
+            shop.orders.ask(f"BEGIN; SET ROLE {owner}; PREPARE TRANSACTION '{branch['postgresql_name']}'")
+        with shop.orders.pooler("pooled") as pooler:
+            seen, done = set(), threading.Event()
+
+            def look():
+                seen.update(pooler.ask("SELECT current_user || '/' || current_setting('statement_timeout')"))
+
+            def application():
+                while not done.is_set():
+                    look()
+            thread = threading.Thread(target=application)
+            thread.start()
+            shop.databases.write_text(pooler.table())
+            shop.recover()
+            try:
+                wait_for("the missing right to be reported", lambda: 'GRANT "stranger"' in shop.report())
+                shop.orders.ask("GRANT stranger TO pooled")
+                wait_for("all branches to end", lambda: shop.in_doubt() == [])
+            finally:
+                done.set()
+                thread.join()
+            look()
+            assert seen == {"pooled/0"}, seen
+
+
+def limits_are_durations_when_clocks_differ():
+    """n2 is half an hour behind, and n3 half an hour ahead."""
+    with Shop(members=3) as shop:
+        library = shop.directory / "skewed_clock.so"
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("skewed_clock.c")], check=True)
+        subprocess.run([QUORATE, "space", "create", "eu", "--endpoints", shop.cluster.endpoints], check=True, capture_output=True)
+        right, behind, ahead = shop.cluster.members
+        for member, skew in ((behind, "-1800"), (ahead, "1800")):
+            member.kill(signal.SIGTERM)
+            with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(library), CLOCK_SKEW_SECONDS=skew):
+                member.start()
+            shop.cluster.wait_healthy()
+
+        def hold(member, limit_ms):
+            name = wait_for("a begin", lambda: ask(member.etcd, "dtx/begin", limit_ms=limit_ms)["id"])
+            put = {"request_put": {"key": base64.b64encode(name.encode()).decode()}}
+            assert wait_for("a vote", lambda: ask(right.etcd, "dtx/prepare", id=name, parts=[{"space": "eu", "success": [put]}]))["succeeded"]
+            return name
+
+        def outcome(name):
+            return ask(right.etcd, "dtx/get", id=name).get("outcome", "OPEN")
+        patient, brief = hold(behind, 1_200_000), hold(ahead, 5_000)
+        wait_for("the space to abort the brief one", lambda: outcome(brief) == "ABORT")
+        brief = ask(ahead.etcd, "dtx/begin", limit_ms=1_000)["id"]
+        shop.recover()
+        wait_for("recovery to abort the brief one", lambda: outcome(brief) == "ABORT")
+        assert ask(right.etcd, "dtx/decide", id=patient)["outcome"] == "COMMIT"
+
+
 if __name__ == "__main__":
     if databases.missing():
         print(f"skipped: {databases.missing()} is not installed")
@@ -184,4 +273,5 @@ if __name__ == "__main__":
     run([down_before_during_and_after_prepare, one_that_stands_still_is_told, branches_that_come_back_with_a_backup_end_as_before,
          one_that_is_set_up_wrongly_takes_no_part, a_missing_right_is_named_and_a_branch_that_wrote_nothing_is_no_trouble,
          mariadb_lets_go_of_the_branch_of_a_program_that_hangs, nobody_waits_for_a_lock_until_the_limit,
-         passwords_come_from_files_and_servers_prove_who_they_are])
+         passwords_come_from_files_and_servers_prove_who_they_are, recovery_reports_a_standby_and_finds_the_primary_among_the_hosts,
+         recovery_leaves_no_session_state_behind_a_pooler, limits_are_durations_when_clocks_differ])

@@ -13,6 +13,7 @@ import sys
 import time
 
 import databases
+import statement_cases
 from across_faults_test import spaces_and_databases_commit_together
 from shop import PATIENCE_SECONDS, START, EtcdCluster, Proxy, Shop, run, statement, wait_for
 
@@ -78,7 +79,7 @@ def a_dry_run_and_what_cannot_be_done_change_nothing():
     with Shop() as shop:
         dry = shop.transfer("--dry-run")
         assert dry.returncode == 0 and "stock: UPDATE" in dry.stdout and shop.dtx("ls", "--all").stdout == "", dry
-        for more, words in (("".join(f'[[put]]\nkey = "{i}"\n' for i in range(100_000)), "too many operations"),
+        for more, words in (("".join(f'[[put]]\nkey = "{i}"\nvalue = ""\n' for i in range(100_000)), "too many operations"),
                             (statement("orders", "COPY account FROM STDIN"), "STDIN"),
                             (statement("orders", "DELETE FROM account WHERE id = $1", "0 OR true"), "invalid input"),
                             (statement("stock", "DELETE FROM nothing"), "stock: ")):
@@ -157,5 +158,5 @@ if __name__ == "__main__":
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
     run([all_or_nothing, an_id_happens_once, an_etcd_is_as_good_a_store, what_is_wrong_in_a_file_is_named_with_its_line,
-         a_dry_run_and_what_cannot_be_done_change_nothing, spaces_and_databases_commit_together,
+         a_dry_run_and_what_cannot_be_done_change_nothing, *statement_cases.CASES, spaces_and_databases_commit_together,
          programs_members_and_databases_that_die_leave_nothing_in_doubt])
