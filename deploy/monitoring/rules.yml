@@ -146,6 +146,22 @@ groups:
         annotations:
           summary: "a database holds the locks of an old transaction of {{ $labels.job }}"
           description: "See docs/transactions.md, and: quorate dtx ls. `quorate doctor` says how the cluster is."
+      - alert: QuorateDriversFailing
+        expr: |-
+          quorate_transactions_drivers_failing{job=~".*quorate.*"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot end abandoned transactions"
+          description: "Install quorate-drivers beside quorate, and read the member's log. `quorate doctor` says how the cluster is."
+      - alert: QuorateDatabaseProblem
+        expr: |-
+          max by (job) (quorate_transactions_database_problems{job=~".*quorate.*"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "recovery of {{ $labels.job }} cannot end the branches in a database"
+          description: "Fix the database, or correct the file of --databases. `quorate doctor` says how the cluster is."
       - alert: QuorateNeverCompacted
         expr: |-
           max by (job) (quorate_revision{job=~".*quorate.*"} >= 100000 and quorate_compact_revision{job=~".*quorate.*"} <= 0 and quorate_auto_compaction{job=~".*quorate.*"} == 0 and quorate_keyspace_bytes{job=~".*quorate.*"} > quorate_keyspace_in_use_bytes{job=~".*quorate.*"})

@@ -1,13 +1,19 @@
 #!/usr/bin/env python3
 """Who looks after databases for a member, a process of its own, is started again when it dies; skipped (77) where that program is not built."""
+import json
 import os
 import pathlib
+import shutil
 import signal
+import subprocess
 import sys
+import unittest.mock
+import urllib.request
 
 from cluster import QUORATE, Cluster, free_ports, run, wait_for
 
 TROUBLE = 'quorate_transactions_trouble{database="orders"}'
+FAILING = "quorate_transactions_drivers_failing"
 
 
 def driver_of(member):
@@ -16,20 +22,51 @@ def driver_of(member):
     return int(children[0]) if children and member.metric("quorate_transactions_recovery") else None
 
 
+def start_with_unreachable_database(cluster):
+    (member,), (nobody,) = cluster.members, free_ports(1)
+    databases = cluster.directory / "databases.toml"
+    databases.write_text(f'[orders]\nkind = "postgresql"\nhost = "127.0.0.1"\nport = {nobody}\nuser = "shop"\ndatabase = "shop"\n')
+    return member.start("--databases", str(databases))
+
+
+def doctor_warns(member, words):
+    done = subprocess.run([QUORATE, "doctor", "--json", "--endpoints", member.etcd], capture_output=True, text=True)
+    return any((one["severity"], one["check"]) == ("warning", "transactions") and words in one["what"]
+               for one in json.loads(done.stdout)["findings"])
+
+
 def one_that_dies_is_started_again():
     with Cluster(1, start=False) as cluster:
-        (member,), (nobody,) = cluster.members, free_ports(1)
-        databases = cluster.directory / "databases.toml"
-        databases.write_text(f'[orders]\nkind = "postgresql"\nhost = "127.0.0.1"\nport = {nobody}\nuser = "shop"\ndatabase = "shop"\n')
-        member.start("--databases", str(databases))
+        member = start_with_unreachable_database(cluster)
         first = wait_for("somebody to look after the databases", lambda: driver_of(member))
         wait_for("the database that does not answer to be named", lambda: member.metric(TROUBLE))
         os.kill(first, signal.SIGKILL)
         wait_for("another one", lambda: driver_of(member) not in (None, first))
 
 
+def an_unreachable_and_an_unknown_database_are_findings():
+    with Cluster(1, start=False) as cluster:
+        member = start_with_unreachable_database(cluster)
+        wait_for("a finding", lambda: doctor_warns(member, "database orders: "))
+        urllib.request.urlopen(f"http://{member.etcd}/v3/dtx/begin", b'{"databases": ["odrers"]}').close()
+        wait_for("another finding", lambda: doctor_warns(member, "database odrers: transaction "))
+        assert (member.metric("quorate_transactions_database_problems"), member.metric(FAILING)) == (2, 0)
+
+
+def drivers_that_are_missing_or_exit_are_a_finding():
+    with Cluster(1, start=False) as cluster, unittest.mock.patch.dict(os.environ, PATH=str(cluster.directory)):
+        cluster.members[0].binary = shutil.copy(QUORATE, cluster.directory)
+        member = start_with_unreachable_database(cluster)
+        wait_for("a finding", lambda: doctor_warns(member, "quorate-drivers does not start"))
+        assert member.metric(FAILING) == 1
+        member.kill()
+        (cluster.directory / "quorate-drivers").symlink_to("/bin/false")
+        start_with_unreachable_database(cluster)
+        wait_for("a finding", lambda: doctor_warns(member, "quorate-drivers has exited"))
+
+
 if __name__ == "__main__":
     if not pathlib.Path(QUORATE).with_name("quorate-drivers").exists():
         print("skipped: there is no quorate-drivers")
         sys.exit(77)
-    run([one_that_dies_is_started_again])
+    run([one_that_dies_is_started_again, an_unreachable_and_an_unknown_database_are_findings, drivers_that_are_missing_or_exit_are_a_finding])

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "base/result.h"
@@ -25,6 +26,7 @@ class Drivers final : public net::GrpcService {
 
   Status Start(const ServeConfig& config, env::AsioExecutor& executor);
   void End();  // the process; the port stays open for its last words
+  std::string problem() const { return process_ ? process_->problem() : ""; }
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override {
     return frontend_.OpenAsServer(path, call);

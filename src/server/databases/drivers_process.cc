@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "dtx/host.h"
 
 namespace quorate::server {
 namespace {
@@ -24,6 +25,7 @@ namespace {
 constexpr std::uint64_t kFirstPauseNs = 1'000'000'000;
 constexpr std::uint64_t kLongestPauseNs = 60'000'000'000;  // so what is wrong is said every minute
 constexpr std::uint64_t kReapNs = 50'000'000;
+constexpr std::uint64_t kSteadyRunMs = 5'000;
 constexpr std::size_t kLineMax = 8 << 10;
 constexpr std::size_t kStampSize = 26;  // "2026-12-21T17:25:11.000Z W", and a blank
 
@@ -101,10 +103,16 @@ void DriversProcess::End() {
   if (pid_ != 0 && !HasEnded()) kill(pid_, SIGTERM);
 }
 
+std::string DriversProcess::problem() const {
+  return pid_ != 0 && dtx::MonotonicMs() >= started_ms_ + kSteadyRunMs ? "" : problem_;
+}
+
 void DriversProcess::Start() {
+  started_ms_ = dtx::MonotonicMs();
   std::array<int, 2> pipe{};
   if (pipe2(pipe.data(), O_CLOEXEC) != 0) {
-    LogError(std::string("databases: no pipe to quorate-drivers: ") + std::strerror(errno));
+    problem_ = std::string("no pipe to quorate-drivers: ") + std::strerror(errno);
+    LogError("databases: " + problem_);
     return StartLater();
   }
   const bool started = Spawn(pipe[1]);
@@ -141,6 +149,7 @@ bool DriversProcess::Spawn(int output) {
   if (failed == 0) return true;
   pid_ = 0;
   pause_ns_ = kLongestPauseNs;
+  problem_ = std::string("quorate-drivers does not start: ") + std::strerror(failed);
   LogError("databases: " + words_[0] + " does not start, and nobody ends what programs leave there: " +
            std::strerror(failed) + (failed == ENOENT ? " (it is a package of its own)" : ""));
   return false;
@@ -155,6 +164,7 @@ void DriversProcess::OnOutputEnd() {
     return;
   }
   pid_ = 0;
+  problem_ = "quorate-drivers has exited";
   StartLater();
 }
 

@@ -30,6 +30,10 @@ class DriversProcess {
 
   void End();  // asks it to end, for good
 
+  // Returns why the program is not running, or an empty string. A restart clears the problem only after the program has
+  // run for some seconds, so a crash loop is reported without gaps.
+  std::string problem() const;
+
  private:
   class Output;
 
@@ -43,6 +47,8 @@ class DriversProcess {
   std::vector<std::string> words_;
   pid_t pid_ = 0;  // 0: it does not run
   std::uint64_t pause_ns_;
+  std::uint64_t started_ms_ = 0;
+  std::string problem_;  // of the last start or exit
   bool over_ = false;
   std::unique_ptr<Output> output_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -104,6 +104,7 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
   if (!bound.ok()) return {bound.status().code(), "--listen: " + bound.status().message()};
   LogInfo("transactions on " + options.listen.ToString());
   DriversProcess drivers(executor, options.recover);
+  report.ExpectRecovery([&drivers] { return drivers.problem(); });
   std::function<void()> look = [&] {
     report.Look();
     executor.After(kLookNs, look);

@@ -5,6 +5,11 @@
 #include "dtx/host.h"
 
 namespace quorate::server {
+namespace {
+
+constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // another member takes over well within this time
+
+}  // namespace
 
 RecoveryReport::Read RecoveryReport::From(coord::Machine& machine) {
   return [&machine](std::function<void(std::string_view)> done) {
@@ -17,11 +22,32 @@ RecoveryReport::Read RecoveryReport::From(coord::Machine& machine) {
   };
 }
 
+void RecoveryReport::ExpectRecovery(std::function<std::string()> drivers_problem) {
+  drivers_problem_ = std::move(drivers_problem);
+  reported_ms_ = dtx::MonotonicMs();
+}
+
 const txn::Report& RecoveryReport::Look() {
   read_([this, alive = std::weak_ptr<const bool>(alive_)](std::string_view value) {
     if (!alive.expired()) last_ = txn::ParseReport(value);
   });
+  if (!last_.by.empty()) reported_ms_ = dtx::MonotonicMs();
   return last_;
+}
+
+std::string RecoveryReport::RecoveryProblem() const {
+  if (!drivers_problem_) return {};
+  if (std::string problem = drivers_problem_(); !problem.empty()) return problem;
+  const bool absent = last_.by.empty() && dtx::MonotonicMs() > reported_ms_ + kRecoveryTakeoverMs;
+  return absent ? "quorate-drivers runs, but no recovery has reported for 30 s" : "";
+}
+
+std::vector<std::string> RecoveryReport::DatabaseProblems() const {
+  std::vector<std::string> problems;
+  for (const txn::DatabaseLine& line : last_.databases) {
+    if (!line.trouble.empty()) problems.push_back(line.name + ": " + line.trouble);
+  }
+  return problems;
 }
 
 double RecoveryReport::OldestSeconds() {
@@ -37,6 +63,11 @@ void RecoveryReport::AddMetrics(Exposition* out) {
   out->Gauge("quorate_transactions_oldest_in_doubt_seconds",
              "since the oldest transaction was made of which a database still holds a branch; 0: there is none",
              OldestSeconds());
+  out->Gauge("quorate_transactions_drivers_failing", "1 while --databases is set and quorate-drivers does not work",
+             RecoveryProblem().empty() ? 0 : 1);
+  out->Gauge("quorate_transactions_database_problems",
+             "databases that recovery cannot reach, cannot end a branch in, or does not know",
+             static_cast<double>(DatabaseProblems().size()));
   if (report.databases.empty()) return;
   const auto each = [&](std::string_view name, std::string_view help, const auto& value) {
     out->Head(name, help, "gauge");

@@ -3,10 +3,13 @@
 // Made by Node, for metrics and the status page, and by LedgerServer. Thread rule: the reactor's thread.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "coord/machine.h"
 #include "server/metrics/exposition.h"
@@ -22,15 +25,24 @@ class RecoveryReport {
   // As the state of this member has it.
   static Read From(coord::Machine& machine);
 
+  // Declares that this process runs quorate-drivers. `drivers_problem` returns why that program is not running.
+  void ExpectRecovery(std::function<std::string()> drivers_problem);
+
   // Reads it; what cannot be read at once is there next time.
   const txn::Report& Look();
   // Of the oldest branch that is prepared and has not ended; 0: there is none.
   double OldestSeconds();
+  // Returns why this process cannot provide recovery, or an empty string. Empty unless ExpectRecovery was called.
+  std::string RecoveryProblem() const;
+  // Returns one line, "NAME: problem", for each database that recovery cannot serve.
+  std::vector<std::string> DatabaseProblems() const;
   void AddMetrics(Exposition* out);
 
  private:
   const Read read_;
   txn::Report last_;
+  std::function<std::string()> drivers_problem_;
+  std::uint64_t reported_ms_ = 0;  // when a report was last present, by the monotonic clock
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
