@@ -17,6 +17,8 @@ CONFIGURATION, DATA = "/etc/quorate/quorate.toml", "/var/lib/quorate"
 
 def packages(version, folder):
     subprocess.run([ROOT / "tools/make-packages", "--fast", "--version", version, BUILD, folder], check=True, stdout=subprocess.DEVNULL)
+    (archive,) = pathlib.Path(folder).glob("*.tar.gz")
+    assert subprocess.check_output(["tar", "tzf", archive], text=True).split() == ["quorate", "quorate-drivers"]
     return {file.name.split("_")[0]: f"/packages/{file.name}" for file in pathlib.Path(folder).glob("*.deb")}
 
 

@@ -67,6 +67,10 @@ class Container:
         assert self.run("etcdctl", "get", "greeting") == "greeting\nhello\n"
         return self
 
+    def has_drivers(self):
+        assert "Usage: quorate-drivers" in self.run("quorate-drivers", "--help")
+        return self
+
     def reaps(self):
         """What was left behind in the container is taken away when it ends."""
         first = first_process(self.process)
@@ -89,7 +93,7 @@ def main():
         folder = pathlib.Path(name)
         subprocess.run([ROOT / "tools/make-image", BUILD, folder / "image.tar"], check=True, stdout=subprocess.DEVNULL)
         config = unpack(folder / "image.tar", folder)
-        Container(folder, config, config["Cmd"]).serves().reaps().ends_when_told()
+        Container(folder, config, config["Cmd"]).serves().has_drivers().reaps().ends_when_told()
         Container(folder, config, ["/usr/local/bin/etcd", "--name", "infra0", "--data-dir", config["WorkingDir"] + "/infra0",
                                    "--listen-client-urls", "http://0.0.0.0:2379",
                                    "--advertise-client-urls", "http://127.0.0.1:2379"]).serves().ends_when_told()
