@@ -76,7 +76,8 @@ std::optional<Archive> ReadArchive(std::string_view file) {
   Archive archive;
   std::string sums;
   for (std::size_t at = 0; at + kBlock <= tar.size();) {
-    const std::string_view name = tar.c_str() + at;
+    const std::string_view field = std::string_view(tar).substr(at, kModeAt);  // a name may lack its final zero
+    const std::string_view name = field.substr(0, field.find('\0'));
     std::size_t size = 0;
     std::from_chars(&tar[at + kSizeAt], &tar[at + kSizeAt + kSizeDigits], size, 8);
     if (size == 0) break;
