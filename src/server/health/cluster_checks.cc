@@ -82,6 +82,26 @@ void CheckTransactions(const Vitals& best, Findings* out) {
        {{"The status page names the database; docs/transactions.md says what a person may end", "quorate dtx ls"}}});
 }
 
+void CheckRecovery(const Picture& picture, Findings* out) {
+  for (const Vitals& member : picture.heard()) {
+    if (member.recovery_problem.empty()) continue;
+    out->push_back(
+        {Severity::kWarning,
+         Check::kTransactions,
+         member.name,
+         Say(member.name, " has --databases, but cannot end abandoned transactions: ", member.recovery_problem),
+         {{"Install quorate-drivers beside quorate, and read the log lines that begin with \"databases:\""}}});
+  }
+  for (const std::string& problem : picture.best().database_problems) {
+    out->push_back({Severity::kWarning,
+                    Check::kTransactions,
+                    "",
+                    Say("recovery has a problem with the database ", problem),
+                    {{"Fix the database, or correct the file of --databases and restart the members; until then, "
+                      "prepared branches may keep their locks"}}});
+  }
+}
+
 void CheckBackup(const Picture& picture, std::int64_t age_max, Findings* out) {
   const std::int64_t saved_ms = Greatest(picture, &Vitals::backup_ms);
   if (saved_ms == 0 && picture.IsTrial()) return;
@@ -187,6 +207,7 @@ void CheckCluster(const Picture& picture, std::int64_t backup_age_seconds, Findi
   CheckData(picture, out);
   CheckBackup(picture, backup_age_seconds, out);
   CheckTransactions(picture.best(), out);
+  CheckRecovery(picture, out);
   CheckClocks(picture, out);
   CheckVersions(picture, out);
   CheckLayout(picture, out);

@@ -175,6 +175,8 @@ Vitals Pulse::Own() const {
   TakeStore(sources_.backend.machine(), &own);
   own.backup_ms = std::max(backup_ms_, sources_.meter.saved_wall_ns() / kNsPerMs);
   own.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestSeconds());
+  own.recovery_problem = sources_.recovery.RecoveryProblem();
+  own.database_problems = sources_.recovery.DatabaseProblems();
   own.disk_full = sources_.disk_full();
   own.syncs = syncs_.back().count - syncs_.front().count;
   if (own.syncs > 0) {

@@ -84,6 +84,8 @@ void EachField(Of<Vitals> auto& of, auto visit) {
   visit("alarm_no_space", of.alarm_no_space);
   visit("alarm_corrupt", of.alarm_corrupt);
   visit("in_doubt_seconds", of.in_doubt_seconds);
+  visit("recovery_problem", of.recovery_problem);
+  visit("database_problems", of.database_problems);
   visit("backup_ms", of.backup_ms);
   visit("disk", of.disk);
   visit("disk_full", of.disk_full);
@@ -184,6 +186,8 @@ void WithholdPlaces(Vitals* vitals) {
     certificate.file.clear();
     if (!certificate.trouble.empty()) certificate.trouble = "its status page says why";
   }
+  for (std::string& problem : vitals->database_problems)
+    problem = problem.substr(0, problem.find(':')) + ": the status page has the reason";
 }
 
 }  // namespace quorate::server::health

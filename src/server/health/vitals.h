@@ -92,6 +92,9 @@ struct Vitals {
   std::int64_t in_doubt_seconds = 0;  // of the oldest transaction of which a database holds a branch
   std::int64_t backup_ms = 0;         // when a client last took a whole snapshot from any member; 0: not seen
 
+  std::string recovery_problem;                // why --databases has no effect on this member
+  std::vector<std::string> database_problems;  // "NAME: problem", as recovery reports them
+
   Room disk;
   bool disk_full = false;  // writes are refused
   std::int64_t syncs = 0;  // of the log, in the last minute

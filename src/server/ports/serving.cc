@@ -67,6 +67,7 @@ Status Serving::Open(Running member) {
 Status Serving::StartDrivers() {
   if (config_.databases.empty()) return Status::Ok();
   drivers_.emplace(*frontend_, reactor_);
+  recovery_->ExpectRecovery([this] { return drivers_ ? drivers_->problem() : ""; });
   return drivers_->Start(config_, executor_);
 }
 
