@@ -15,6 +15,7 @@
 #include "coord/txn/texts.h"
 #include "fleet/site.h"
 #include "fleet/txn/transactions.h"
+#include "txn/limit_timers.h"
 
 namespace quorate::fleet::across {
 
@@ -47,6 +48,7 @@ class Desk {
 
   Site& site;
   TransactionCounts counts;
+  txn::LimitTimers limits;        // of transactions with databases
   std::set<AttemptId> undecided;  // this node's own
   std::set<GroupId> silent;       // at the last request: no keys are held for them until they have answered again
 

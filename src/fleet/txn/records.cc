@@ -43,7 +43,8 @@ void ReadRecord(Desk& desk, const txn::RecordName& record, ToldRecord told) {
 
 void ReadOrAbortRecord(Desk& desk, const txn::RecordName& record, const ToldRecord& told) {
   ReadRecord(desk, record, [&desk, record, told](const Result<Recorded>& now) {
-    if (!now.ok() || now->entry.outcome != txn::Outcome::kOpen || desk.wall_ms() < now->entry.limit_ms)
+    if (!now.ok() || now->entry.outcome != txn::Outcome::kOpen ||
+        desk.limits.RemainingMs(now->entry, desk.now_ns() / kMs) > 0)
       return told(now);
     const txn::Decide abort(now->identity, {.id = record.id,
                                             .attempt = record.attempt,
@@ -116,6 +117,7 @@ void PrepareUnder(const txn::RecordName& record, const OrderPtr& order) {
       return order->Fail(Status::FailedPrecondition(
           "quorate: transaction " + record.id + " is not open: " + std::string(txn::OutcomeName(now->entry.outcome))));
     }
+    order->desk.limits.RemainingMs(now->entry, order->desk.now_ns() / kMs);  // starts the timer
     Terms& terms = order->terms;
     terms.attempt = order->desk.NewAttempt();
     terms.way = Way::kRecord;
