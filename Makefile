@@ -3,10 +3,10 @@
 MAKEFLAGS += --no-print-directory
 
 help:
-	@echo "make build          build/release/quorate"
+	@echo "make build          build/release/quorate and quorate-drivers"
 	@echo "make run            build, then a three-node cluster on this machine"
 	@echo "make install        the program, its manual page, completions and the C++ library, below /usr/local or PREFIX"
-	@echo "make package        Debian packages, a tar file of the one program, and checksums, in build/packages"
+	@echo "make package        Debian packages, a tar file of the programs, and checksums, in build/packages"
 	@echo "make image          a container image, in build/packages; needs no docker"
 	@echo "make test           everything that CI runs (docs/TESTING.md)"
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
@@ -23,7 +23,7 @@ packages-%:
 
 build: packages-build
 	@cmake --preset release >build/configure.log || { cat build/configure.log; exit 1; }
-	@ninja -C build/release quorate
+	@ninja -C build/release quorate quorate-drivers
 
 run: build
 	@build/release/quorate local
