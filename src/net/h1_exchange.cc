@@ -66,6 +66,7 @@ void H1Exchange::Push(std::string bytes) {
 void H1Exchange::Respond(HttpResponse response) {
   if (ended_ || begun_) return;
   ended_ = true;
+  if (edit_headers_) edit_headers_(&response.headers);
   Push(FormatHead(response, {.keep_alive = session_.keep_alive(), .http10 = http10_, .length = response.body.size()}));
   if (!head_only_) Push(std::move(response.body));
 }
@@ -75,7 +76,9 @@ void H1Exchange::Begin(const HttpResponse& head) {
   begun_ = true;
   chunked_ = !http10_;
   if (http10_) session_.CloseAfterAnswer();
-  Push(FormatHead(head, {.keep_alive = session_.keep_alive(), .chunked = chunked_}));
+  HttpResponse edited = head;
+  if (edit_headers_) edit_headers_(&edited.headers);
+  Push(FormatHead(edited, {.keep_alive = session_.keep_alive(), .chunked = chunked_}));
 }
 
 void H1Exchange::Write(std::string piece) {

@@ -12,8 +12,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "net/byte_queue.h"
+#include "net/http_filter.h"
 #include "net/http_server.h"
 
 namespace quorate::net {
@@ -46,6 +48,7 @@ class H1Exchange : public HttpExchange {
   std::string peer() const override;
   const Entrance* entrance() const override;
 
+  void EditHeadersWith(HttpHeaderEdit edit) { edit_headers_ = std::move(edit); }
   void Run(HttpService& service, HttpRequest request);
   bool ended() const { return ended_; }
   bool cancellable() const { return handler_ != nullptr; }
@@ -69,6 +72,7 @@ class H1Exchange : public HttpExchange {
   const bool http10_;
   const bool head_only_;
   std::unique_ptr<HttpHandler> handler_;
+  HttpHeaderEdit edit_headers_;
   ByteQueue output_;
   std::size_t reserved_ = 0;
   std::function<void()> start_;  // of WhenRoom, while it waits

@@ -104,6 +104,11 @@ void H1ServerSession::Dispatch() {
   exchange_ = std::make_unique<H1Exchange>(*this, parser->http10(), request.method == "HEAD");
   if (request.target == "*") return exchange_->Respond({.content_type = ""});  // OPTIONS: of the server as such
   if (context_.http == nullptr) return exchange_->Respond({.status = 404, .body = "404 page not found\n"});
+  if (const HttpFilter& filter = context_.limits.http_filter) {
+    HttpFilterResult result = filter(request, stream_->encrypted());
+    exchange_->EditHeadersWith(std::move(result.edit_headers));
+    if (result.refusal) return exchange_->Respond(*std::move(result.refusal));
+  }
   const bool websocket = !parser->http10() && AsksForWebSocket(request);
   if (!websocket || !OpenWebSocket(request)) exchange_->Run(*context_.http, std::move(request));
 }

@@ -5,6 +5,7 @@
 namespace quorate::net {
 
 void H2Exchange::OnHalfClose() {
+  if (filtered_.refusal) return Respond(*filtered_.refusal);
   handler_ = service_.OpenHttp(request_, *this);
   if (handler_ != nullptr || ended_) return;
   service_.Handle(request_, [this, alive = std::weak_ptr<const bool>(alive_)](HttpResponse response) {
@@ -23,7 +24,9 @@ void H2Exchange::Respond(HttpResponse response) {
 void H2Exchange::Begin(const HttpResponse& head) {
   if (ended_ || begun_) return;
   begun_ = true;
-  call_.BeginPlain(head);
+  HttpResponse edited = head;
+  if (filtered_.edit_headers) filtered_.edit_headers(&edited.headers);
+  call_.BeginPlain(edited);
 }
 
 void H2Exchange::Write(std::string piece) {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "net/grpc_server.h"
+#include "net/http_filter.h"
 #include "net/http_server.h"
 
 namespace quorate::net {
@@ -20,8 +21,8 @@ class ServerCallImpl;
 
 class H2Exchange final : public HttpExchange, public CallHandler {
  public:
-  H2Exchange(ServerCallImpl& call, HttpService& service, HttpRequest request)
-      : call_(call), service_(service), request_(std::move(request)) {}
+  H2Exchange(ServerCallImpl& call, HttpService& service, HttpRequest request, HttpFilterResult filtered)
+      : call_(call), service_(service), request_(std::move(request)), filtered_(std::move(filtered)) {}
 
   void Respond(HttpResponse response) override;
   void Begin(const HttpResponse& head) override;
@@ -43,6 +44,7 @@ class H2Exchange final : public HttpExchange, public CallHandler {
   ServerCallImpl& call_;
   HttpService& service_;
   HttpRequest request_;
+  const HttpFilterResult filtered_;
   std::unique_ptr<HttpHandler> handler_;
   bool begun_ = false;
   bool ended_ = false;

@@ -26,6 +26,7 @@
 #include "net/entrance.h"
 #include "net/grpc_server.h"
 #include "net/h2_transport.h"
+#include "net/http_filter.h"
 #include "net/reactor.h"
 #include "net/shared_sum.h"
 
@@ -54,6 +55,7 @@ struct ServerLimits {
   std::uint64_t http1_idle_timeout_ns = 120'000'000'000;  // also for a connection that never said anything
   std::size_t http1_header_bytes = 16 * 1024;
   std::size_t http1_body_bytes = 4 * 1024 * 1024;
+  HttpFilter http_filter = nullptr;  // Null admits every request.
 };
 
 // Calls of one method, since the start.

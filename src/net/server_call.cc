@@ -43,6 +43,7 @@ bool IsGrpc(std::string_view content_type) {
 void RequestHead::Clear() {
   method.clear();
   path.clear();
+  authority.clear();
   content_type.clear();
   encoding.clear();
   timeout.clear();
@@ -71,7 +72,11 @@ bool RequestHead::Add(std::string_view name, std::string_view value, std::size_t
       if (name == ":scheme") return true;
       break;
     case 10:
-      if (name == ":authority" || name == "user-agent") return true;
+      if (name == ":authority") {
+        authority.assign(value);
+        return true;
+      }
+      if (name == "user-agent") return true;
       break;
     case 12:
       if (name == "content-type") {
@@ -173,7 +178,12 @@ void ServerCallImpl::OpenPlain(RequestHead& head) {
   HttpRequest request{.method = head.method, .target = head.path, .body = {}, .headers = std::move(head.metadata)};
   if (!head.content_type.empty()) request.headers.emplace_back("content-type", head.content_type);
   if (!head.timeout.empty()) request.headers.emplace_back("grpc-timeout", head.timeout);
-  handler_ = std::make_unique<H2Exchange>(*this, *session_.context_.http, std::move(request));
+  HttpFilterResult filtered;
+  if (const HttpFilter& filter = session_.context_.limits.http_filter) {
+    if (!head.authority.empty()) request.headers.emplace(request.headers.begin(), "host", head.authority);
+    filtered = filter(request, session_.encrypted());
+  }
+  handler_ = std::make_unique<H2Exchange>(*this, *session_.context_.http, std::move(request), std::move(filtered));
   if (session_.over_output_cap()) Wait();
 }
 

@@ -33,6 +33,7 @@ struct MethodMetrics;
 struct RequestHead {
   std::string method;
   std::string path;
+  std::string authority;
   std::string content_type;
   std::string encoding;
   std::string timeout;

@@ -48,6 +48,7 @@ class Stream {
   virtual bool Detach() { return false; }
   virtual void Attach(Reactor&) {}
   // TLS, which has a handshake before the first byte.
+  virtual bool encrypted() const { return false; }
   virtual bool handshaking() const { return false; }
   virtual std::string protocol() const { return {}; }          // what ALPN agreed on; empty: nothing
   virtual std::string certificate_name() const { return {}; }  // common name of the other end's verified certificate

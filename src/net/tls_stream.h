@@ -33,6 +33,7 @@ class TlsStream final : public Stream {
   void Attach(Reactor& reactor) override;
   bool EndWrites() override;
   std::string peer() const override;
+  bool encrypted() const override { return true; }
   bool handshaking() const override;
   std::string protocol() const override;
   std::string certificate_name() const override;
