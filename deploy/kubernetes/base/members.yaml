@@ -50,7 +50,7 @@ spec:
             - {name: QUORATE_DATA_DIR, value: /var/lib/quorate}
             - {name: QUORATE_LISTEN_PEER, value: "[$(POD_IP)]:2380"}
             - {name: QUORATE_LISTEN_ETCD, value: "[$(POD_IP)]:2379,127.0.0.1:2379"}
-            - {name: QUORATE_LISTEN_ADMIN, value: "127.0.0.1:7070"}  # it asks for no certificate: kubectl port-forward
+            - {name: QUORATE_LISTEN_ADMIN, value: "127.0.0.1:7070"}  # for kubectl port-forward; with TLS it serves no data
             - {name: QUORATE_ADVERTISE_PEER, value: "$(QUORATE_NAME).quorate-peers.$(POD_NAMESPACE).svc:2380"}
             - {name: QUORATE_ADVERTISE_ETCD, value: "$(QUORATE_NAME).quorate-peers.$(POD_NAMESPACE).svc:2379"}
           ports:

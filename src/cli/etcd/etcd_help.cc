@@ -65,7 +65,8 @@ std::string EtcdFlagsPage() {
       "\"The same\" means: as etcd has it, and as `quorate serve` has it under its own name. A flag without effect is "
       "taken and named in the log when it is not at etcd's default. A refused flag ends the start with status 1, and "
       "the message says what to do instead. What Quorate has and etcd has not is set by variables: `QUORATE_PROTOCOL`, "
-      "`QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, `QUORATE_LOG_KEEP`, `QUORATE_LOG_RETENTION`, "
+      "`QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, `QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, "
+      "`QUORATE_LOG_RETENTION`, "
       "`QUORATE_SNAPSHOT_RATE` ([configure](../configure.md)).\n";
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | here |\n|---|---|---|\n";

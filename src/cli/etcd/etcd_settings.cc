@@ -12,8 +12,8 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::string_view kPrefix = "ETCD_";
-constexpr std::array<std::string_view, 6> kOwnFlags{"protocol",      "memory",   "snapshot-rate",
-                                                    "log-retention", "log-keep", "listen-admin"};
+constexpr std::array<std::string_view, 7> kOwnFlags{
+    "protocol", "memory", "snapshot-rate", "log-retention", "log-keep", "listen-admin", "insecure-admin-gateway"};
 
 std::string EtcdVariable(std::string_view flag, std::string_view prefix = kPrefix) {
   std::string variable(prefix);

@@ -37,6 +37,7 @@ constexpr std::uint64_t kHeartbeatsOfElection = 5;  // as etcd: a lost heartbeat
 constexpr std::string_view kDefaultPeer = "127.0.0.1:2380";
 constexpr std::string_view kDefaultEtcd = "127.0.0.1:2379";
 constexpr std::string_view kDefaultAdmin = "127.0.0.1:7070";
+constexpr std::string_view kNoPort = "none";
 
 // The first 63 bits of a SHA-256: never 0, and positive as a signed number too.
 std::uint64_t Hash63(std::string_view text) {
@@ -198,6 +199,32 @@ Result<std::vector<Member>> ParseInitialCluster(const ServeFlags& flags, const S
   return members;
 }
 
+// Returns the value of a --listen-* flag, or nothing if that value is "none".
+std::string UnlessClosed(const std::string& addresses) {
+  return Trim(addresses) == kNoPort ? std::string() : addresses;
+}
+
+// As in etcd, "*" anywhere in the list allows everything.
+std::set<std::string> AllowListOf(std::string_view list) {
+  const auto items = SplitList(list);
+  std::set<std::string> allowed(items.begin(), items.end());
+  if (allowed.contains("*")) allowed.clear();
+  return allowed;
+}
+
+Status SetHttpAccess(const ServeFlags& flags, ServeConfig* config) {
+  const Result<bool> gateway = SwitchOf("enable-grpc-gateway", flags.enable_grpc_gateway);
+  if (!gateway.ok()) return gateway.status();
+  const Result<bool> insecure = SwitchOf("insecure-admin-gateway", flags.insecure_admin_gateway);
+  if (!insecure.ok()) return insecure.status();
+  config->http = {AllowListOf(flags.cors), AllowListOf(flags.host_whitelist),
+                  *gateway || flags.enable_grpc_gateway.empty(), *insecure};
+  if (*insecure && !config->http.gateway) {
+    return FlagError("insecure-admin-gateway", "contradicts --enable-grpc-gateway=false");
+  }
+  return Status::Ok();
+}
+
 Status SetZooKeeper(const ServeFlags& flags, zookeeper::Properties properties, ServeConfig* config) {
   if (flags.listen_zookeeper.empty() && flags.zookeeper.empty() && flags.zoo_cfg.empty()) return Status::Ok();
   std::vector<HostPort> listen;
@@ -224,13 +251,15 @@ Status SetConsul(const ServeFlags& flags, ServeConfig* config) {
 
 Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
   RETURN_IF_ERROR(SetConsul(flags, config));
-  const bool none_named = flags.listen_etcd.empty() && flags.listen_admin.empty() && flags.zoo_cfg.empty();
+  const std::string admin_flag = UnlessClosed(flags.listen_admin);
+  const bool none_named = flags.listen_etcd.empty() && admin_flag.empty() && flags.zoo_cfg.empty();
   const bool mixed = flags.listen_etcd.find("https://") != std::string::npos;
-  Result<std::vector<ClientAddress>> etcd = ParseClientUrls(
-      "listen-etcd", none_named ? kDefaultEtcd : WithoutSpaces(flags.listen_etcd), config->etcd_tls, mixed);
+  Result<std::vector<ClientAddress>> etcd =
+      ParseClientUrls("listen-etcd", none_named ? kDefaultEtcd : UnlessClosed(WithoutSpaces(flags.listen_etcd)),
+                      config->etcd_tls, mixed);
   if (!etcd.ok()) return etcd.status();
   config->listen_etcd = *std::move(etcd);
-  const std::string_view admin = none_named ? kDefaultAdmin : flags.listen_admin;
+  const std::string_view admin = none_named && flags.listen_admin.empty() ? kDefaultAdmin : admin_flag;
   if (admin.empty()) return Status::Ok();
   const Result<HostPort> parsed = ParseAddress(admin);
   if (!parsed.ok()) return FlagError("listen-admin", parsed.status().message());
@@ -557,6 +586,10 @@ bool IsWildcard(const std::string& host) {
   return host == "0.0.0.0" || host == "::" || host == "*";
 }
 
+bool RequiresCertificate(const env::TlsOptions& tls) {
+  return (tls.client_cert_auth || !tls.ca_file.empty()) && tls.asks == env::TlsOptions::Asks::kInsists;
+}
+
 std::string PeerUrl(const ServeConfig& config, const HostPort& peer) {
   return (config.peer_tls.enabled() ? "https://" : "http://") + peer.ToString();
 }
@@ -646,6 +679,7 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   if (!joins.ok()) return joins.status();
   RETURN_IF_ERROR(*joins || state == "existing" ? SetJoin(flags, &config) : SetMembers(flags, &config));
   RETURN_IF_ERROR(SetListeners(flags, &config));
+  RETURN_IF_ERROR(SetHttpAccess(flags, &config));
   RETURN_IF_ERROR(SetAdvertised(flags, &config));
   RETURN_IF_ERROR(SetLimits(flags, &config));
   RETURN_IF_ERROR(SetFeatureLevel(flags, &config));
@@ -665,6 +699,10 @@ Result<ServeConfig> Validate(const ServeFlags& flags) {
   }
   Result<zookeeper::Properties> properties = zookeeper::GatherProperties(&whole);
   if (!properties.ok()) return properties.status();
+  // This comes after zoo.cfg has filled in its clientPort, so that "none" overrides the file.
+  for (std::string* list : {&whole.listen_zookeeper, &whole.listen_consul, &whole.listen_dns}) {
+    *list = UnlessClosed(*list);
+  }
   Result<ServeConfig> config = ValidateWhole(whole, *std::move(properties));
   if (config.ok()) RETURN_IF_ERROR(SetSpaceAddresses(flags, &*config));
   return config;

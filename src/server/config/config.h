@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,14 @@ struct SpaceAddress {  // it leads to that space and no other
   ClientAddress address;
 };
 
+// Restrictions on plain HTTP at the etcd and admin ports. server/ports/http_policy.h enforces them.
+struct HttpAccess {
+  std::set<std::string> origins;  // --cors. Empty allows all.
+  std::set<std::string> hosts;    // --host-whitelist. Empty allows all.
+  bool gateway = true;
+  bool insecure_admin_gateway = false;
+};
+
 struct Member {
   ReplicaId id;
   std::string name;
@@ -66,6 +75,10 @@ struct ServeFlags {  // as typed; empty = not given
   std::string advertise_etcd;
   std::string space_domain;
   std::string listen_admin;
+  std::string insecure_admin_gateway;
+  std::string enable_grpc_gateway;
+  std::string cors;
+  std::string host_whitelist;
   std::string listen_zookeeper;
   std::string zookeeper;
   std::string zoo_cfg;
@@ -200,12 +213,16 @@ struct ServeConfig {
   std::string databases;  // the file that names those that take part in transactions; empty: none
   std::vector<SpaceAddress> listen_spaces;
   std::vector<std::string> space_domains;  // in small letters
+  HttpAccess http;
   LogSetup log;
   std::shared_ptr<const zookeeper::Settings> zookeeper;  // null: that port is closed
   std::shared_ptr<const consul::Settings> consul;
 };
 
 bool IsWildcard(const std::string& host);  // it stands for all of the machine's addresses
+
+// Returns true if a listener with these options refuses a client that shows no certificate.
+bool RequiresCertificate(const env::TlsOptions& tls);
 
 // "https://HOST:PORT" with TLS between the members, else "http://HOST:PORT".
 std::string PeerUrl(const ServeConfig& config, const HostPort& peer);

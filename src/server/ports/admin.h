@@ -1,5 +1,5 @@
 // Admin: the admin port. The status page and what it asks for, /metrics, and what the client port answers over HTTP
-// again, for a probe that must not reach the clients' port.
+// again, for a probe that must not reach the clients' port. AdminPortFilter decides whether that includes the gateway.
 //
 // Made by Node. Thread rule: the reactor's thread.
 #pragma once

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "server/config/secrets.h"
 #include "server/metrics/exposition.h"
+#include "server/ports/http_policy.h"
 #include "server/process/cores.h"
 
 namespace quorate::server {
@@ -40,16 +41,19 @@ Status Serving::Bind() {
   limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
   limits.connections_kept = config_.home_connections;
   limits.max_streams_per_connection = config_.max_streams;
+  limits.http_filter = EtcdPortFilter(config_);
   Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
   if (!tls.ok()) return tls.status();
   RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_, *tls));
   if (!etcd_) etcd_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);  // for spaces
   client_tls_ = *tls;
   limits.max_connections = descriptors_.admin_connections;
+  limits.http_filter = AdminPortFilter(config_);
   std::vector<ClientAddress> admin;
   if (config_.listen_admin.port != 0) admin.push_back({config_.listen_admin});
   RETURN_IF_ERROR(Bind(admin, "listen-admin", limits, &fronts_.admin, nullptr, &admin_listener_));
   if (admin_listener_) admin_listener_->Accept();
+  limits.http_filter = nullptr;  // As in etcd, the metrics port answers probes under any host name.
   RETURN_IF_ERROR(
       Bind(config_.listen_metrics, "listen-metrics-urls", limits, &fronts_.probes, nullptr, &probe_listener_, *tls));
   if (probe_listener_) probe_listener_->Accept();

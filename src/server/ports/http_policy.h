@@ -1,0 +1,19 @@
+// The HTTP filters of the etcd port and the admin port. They enforce --host-whitelist, --cors and
+// --enable-grpc-gateway, and they keep the JSON gateway off the admin port when clients need certificates.
+//
+// The filters hold copies of their settings and may be called from any thread.
+#pragma once
+
+#include "net/http_filter.h"
+#include "server/config/config.h"
+
+namespace quorate::server {
+
+// Returns true if the admin port serves the JSON gateway, which is its only way to read or change data.
+bool AdminServesGateway(const ServeConfig& config);
+
+// Each returns null if the port has nothing to enforce.
+net::HttpFilter EtcdPortFilter(const ServeConfig& config);
+net::HttpFilter AdminPortFilter(const ServeConfig& config);
+
+}  // namespace quorate::server
