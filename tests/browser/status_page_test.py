@@ -180,8 +180,17 @@ def the_page_tells_of_members_traffic_keys_and_leases():
         page.close()
 
 
+def the_page_explains_a_port_that_serves_no_data():
+    with Cluster(1, flags=("--enable-grpc-gateway=false",)) as cluster:
+        page = Page(f"http://{cluster.members[0].admin}/")
+        wait_for("the access check", lambda: "anyone can read health and metrics only" in shown(page, "findings"))
+        visible = [page.run(f"document.getElementById('{part}').checkVisibility()") for part in ("members", "no-data", "browse", "login")]
+        assert visible == [True, True, False, False], visible
+        page.close()
+
+
 if __name__ == "__main__":
     if shutil.which("chromium") is None:
         print("skipped: there is no chromium (tools/install-packages browser)")
         sys.exit(77)
-    run([the_page_tells_of_members_traffic_keys_and_leases])
+    run([the_page_tells_of_members_traffic_keys_and_leases, the_page_explains_a_port_that_serves_no_data])

@@ -57,10 +57,11 @@ def finds(severity, check, words, endpoints, *flags):
 def is_well(endpoints, *flags):
     def look():
         done = quorate(endpoints, "doctor", *OF_THIS_MACHINE, *flags)
-        if done.returncode != 0 or not done.stdout.startswith("well: ") or done.stdout.count("\n") != 1:
+        verdict, *findings = done.stdout.split("\n\n")
+        if done.returncode != 0 or not verdict.startswith("well: ") or not all(one.startswith("note [access] ") for one in findings):
             raise ValueError(done)
         return True
-    wait_for("one line", look)
+    wait_for("nothing but notes on access", look)
 
 
 def get(address, path):

@@ -94,6 +94,10 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
   Result<health::Findings> spaces = AskAboutSpaces(facts, arguments.connection);
   if (!spaces.ok()) return spaces.status();
   facts.spaces = *std::move(spaces);
+  if (arguments.connection.space.empty()) return facts;
+  for (Reply& reply : facts.replies) {
+    for (health::Vitals& member : reply.vitals) member.access.KeepOnly(arguments.connection.space);
+  }
   return facts;
 }
 

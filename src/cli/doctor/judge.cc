@@ -31,7 +31,10 @@ std::optional<Picture> PictureOf(const std::vector<Reply>& replies) {
   for (const Reply& reply : replies) {
     if (reply.vitals.empty() || reply.vitals.front().cluster != first->cluster) continue;
     for (const health::Vitals& told : reply.vitals) newest.emplace(told.id, told);
-    newest[reply.vitals.front().id] = reply.vitals.front();
+    health::Vitals own = reply.vitals.front();
+    // A client port withholds paths, addresses and the names of spaces. An admin port may have reported them already.
+    if (own.data_dir.empty()) own.access = newest[own.id].access;
+    newest[own.id] = own;
   }
   std::vector<health::Vitals> heard;
   heard.reserve(newest.size());

@@ -14,6 +14,7 @@ std::string ForPeople(const Opinion& opinion) {
   for (const health::Finding& finding : opinion.findings) {
     text +=
         Say("\n", SeverityName(finding.severity), " [", CheckName(finding.check), "] ", Printable(finding.what), "\n");
+    for (const std::string& detail : finding.details) text += Say("  - ", Printable(detail), "\n");
     for (const health::Remedy& remedy : finding.mend) {
       text += Say("  ", Printable(remedy.text), remedy.command.empty() ? ".\n" : ":\n");
       if (!remedy.command.empty()) text += Say("    ", AsTyped(Printable(remedy.command)), "\n");
@@ -32,6 +33,9 @@ std::string AsJsonLine(const Opinion& opinion) {
     JsonObject& one = findings.emplace_back();
     one.Add("severity", SeverityName(finding.severity)).Add("check", CheckName(finding.check));
     one.Add("member", Printable(finding.member)).Add("what", Printable(finding.what)).Add("mend", mend);
+    std::vector<std::string> details;
+    for (const std::string& detail : finding.details) details.push_back(Printable(detail));
+    if (!details.empty()) one.Add("details", details);
   }
   JsonObject line;
   line.Add("verdict", VerdictOf(opinion.findings)).Add("summary", Printable(opinion.summary));

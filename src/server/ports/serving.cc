@@ -89,6 +89,7 @@ void Serving::Announce() const {
 
 void Serving::Look(std::uint64_t now) {
   reactors_->Look(now);
+  access_->Poll(now);
   pulse_->Look(now);
   leaders_.See(member_->host.group().leadership().leader.value_or(ReplicaId()));
   peer_times_.Look(now, member_->transport);
@@ -137,6 +138,7 @@ void Serving::OpenFronts() {
   reactors_.emplace(*metered_, executor_, has_port ? etcd_.get() : nullptr);
   member_->host.backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
   recovery_.emplace(RecoveryReport::From(machine()));
+  access_.emplace(config_, member_->host, member_->spaces.fleet());
   TakePulse();
   admin_ = std::make_unique<Admin>(Sources(),
                                    StatusSources{config_, member_->host.backend(), meter_, *pulse_, *recovery_,
@@ -187,9 +189,15 @@ void Serving::TakePulse() {
   pulse_.emplace(health::Pulse::Sources{config_, member_->host.group(), member_->host.backend(), member_->transport,
                                         member_->node.transport, member_->memory, member_->node.disk, clock_,
                                         *reactors_, meter_, *recovery_, descriptors_.client_connections,
-                                        member_->out_of_room, [this] { return Troubles(); }});
-  fronts_.admin.ServeVitals([this] { return health::EncodeVitals(pulse_->All()); });
-  fronts_.etcd.ServeVitals([this] { return health::EncodeVitals(pulse_->AllForAnybody()); });
+                                        member_->out_of_room, [this] { return Troubles(); }, access_->report()});
+  fronts_.admin.ServeVitals([this] {
+    access_->Refresh(clock_.MonotonicNs());
+    return health::EncodeVitals(pulse_->All());
+  });
+  fronts_.etcd.ServeVitals([this] {
+    access_->Refresh(clock_.MonotonicNs());
+    return health::EncodeVitals(pulse_->AllForAnybody());
+  });
 }
 
 MetricsSources Serving::Sources() {
@@ -209,6 +217,9 @@ MetricsSources Serving::Sources() {
           [this] {
             Exposition across;
             across_->AddMetrics(&across);
+            across.Gauge("quorate_access_warnings",
+                         "Groups of spaces in which one port of this member exposes what another protects.",
+                         access_->warnings());
             return across.Take() + (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
                    entrances_->Metrics();
           }};

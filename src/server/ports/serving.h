@@ -22,6 +22,7 @@
 #include "server/metrics/leader_count.h"
 #include "server/metrics/metered_backend.h"
 #include "server/metrics/peer_times.h"
+#include "server/ports/access_survey.h"
 #include "server/ports/admin.h"
 #include "server/ports/front.h"
 #include "server/ports/probe_port.h"
@@ -99,6 +100,7 @@ class Serving {
   std::unique_ptr<spaces::Entrances> entrances_;
   std::optional<spaces::Doors> doors_;
   std::optional<RecoveryReport> recovery_;
+  std::optional<AccessSurvey> access_;
   std::optional<health::Pulse> pulse_;
   std::unique_ptr<Admin> admin_;
   std::optional<Drivers> drivers_;

@@ -42,6 +42,12 @@ std::vector<std::string> HostsOf(const ServeConfig& config, const coord::SpacePo
   return hosts;
 }
 
+bool UsesTls(const ServeConfig& config, const coord::SpacePort& port) {
+  using enum coord::SpacePort::Wire;
+  if (port.wire == kZooKeeper) return config.zookeeper != nullptr && config.zookeeper->access.listen_secure;
+  return port.wire != kDns && config.etcd_tls.enabled();
+}
+
 Status CheckNotOwnPorts(const ServeConfig& config, const std::vector<coord::SpacePort>& ports) {
   for (const auto& [flag, own] : OwnPortsOf(config)) {
     const auto overlaps = [&taken = own.host](const std::string& host) {

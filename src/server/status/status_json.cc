@@ -5,6 +5,7 @@
 #include "consensus/core.h"
 #include "server/health/diagnosis.h"
 #include "server/metrics/metrics.h"
+#include "server/ports/http_policy.h"
 
 namespace quorate::server {
 namespace {
@@ -47,6 +48,7 @@ json::object Verdict(const health::Picture& picture, const health::Findings& of_
                                {"check", CheckName(finding.check)},
                                {"member", finding.member},
                                {"what", finding.what},
+                               {"details", Texts(finding.details)},
                                {"mend", std::move(mend)}});
   }
   return {{"verdict", VerdictOf(findings)}, {"summary", picture.Summary()}, {"findings", std::move(all)}};
@@ -100,6 +102,7 @@ std::string StatusJson(const StatusSources& sources, const Reactors& reactors, s
   const std::vector<health::Vitals> vitals = sources.pulse.All();
   const json::object status{
       {"name", sources.config.name},
+      {"gateway", AdminServesGateway(sources.config)},
       {"feature_level", machine.feature_level()},
       {"protocol", consensus::ProtocolName(sources.config.protocol)},
       {"member_id", IdText(view.self)},

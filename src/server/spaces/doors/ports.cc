@@ -32,9 +32,7 @@ Status Ports::OpenThoseOfFlags() {
 
 // No less safe than the node's own port for such clients.
 std::vector<ClientAddress> Ports::AddressesOf(const coord::SpacePort& port) const {
-  const zookeeper::Settings* znodes = config_.zookeeper.get();
-  const bool tls = port.wire == PortWire::kZooKeeper ? znodes != nullptr && znodes->access.listen_secure
-                                                     : port.wire != PortWire::kDns && tls_ != nullptr;
+  const bool tls = UsesTls(config_, port);
   std::vector<ClientAddress> addresses;
   for (std::string& host : HostsOf(config_, port)) {
     addresses.push_back({{std::move(host), static_cast<std::uint16_t>(port.port)}, tls});
