@@ -1,0 +1,185 @@
+"""One member that has every kind of listener, a second space, and test data in both spaces. A Security says how it is protected."""
+import base64
+import contextlib
+import dataclasses
+import http.client
+import itertools
+import json
+import os
+import pathlib
+import ssl
+import subprocess
+import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "process"))
+from certificates import Ca  # noqa: E402
+from cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, free_ports, run, wait_for  # noqa: E402,F401
+from routes import CHILD, COORDINATE, KEY, SECRET, ZNODE, zk  # noqa: E402
+
+SPACES = ("default", "tenant")
+LOGIN = "owner:password"
+NO_GATEWAY = "--enable-grpc-gateway=false"
+
+
+@dataclasses.dataclass(frozen=True)
+class Security:
+    users: tuple = ()  # The spaces that have users.
+    tls: bool = False
+    certificates: bool = False  # The clients of etcd and Consul need one.
+    flags: tuple = ()
+    consul_policy: str = ""  # "allow" or "deny" enables Consul's ACLs.
+    znode_acls: bool = False
+    zookeeper: str = ""  # "login" or "certificates"
+    as_etcd: bool = False  # The member runs with etcd's flags. It then has a metrics port, and none for ZooKeeper or Consul.
+
+
+def exchange(connection, method, path, body=None, headers=None):
+    """Returns the status and the text of the response. Of a stream, it reads the first line only and closes the connection."""
+    connection.request(method, path, body if body is None or isinstance(body, str) else json.dumps(body), headers or {})
+    response = connection.getresponse()
+    text = (response.readline() if response.chunked else response.read()).decode(errors="replace")
+    if response.chunked:
+        connection.close()
+    return response.status, text
+
+
+class SecuredMember(Cluster):
+    def __init__(self, security):
+        super().__init__(1, start=False)
+        self.security, self.member, self.stack = security, self.members[0], contextlib.ExitStack()
+        names = ["metrics", "admin_server", "zookeeper_metrics", *itertools.product(("own", "zookeeper", "consul", "dns"), SPACES)]
+        self.at = {name: f"127.0.0.1:{port}" for name, port in zip(names, free_ports(len(names)))}
+        self.at.update(etcd=self.member.etcd, admin=self.member.admin)
+        self.tls = security.tls or security.certificates
+        if self.tls or security.zookeeper == "certificates":
+            self.ca = Ca(self.directory / "tls", "ca")
+            self.certificate, self.key = self.ca.issue("root")
+        self.consul_ids, self.consul_tokens = {}, {}
+
+    def __enter__(self):
+        try:
+            start = self.start_as_etcd if self.security.as_etcd else self.start
+            start([flag for flag in self.security.flags if flag != NO_GATEWAY])  # The test data goes through the gateway.
+            wait_for("the member", lambda: self.call("default", "maintenance/status").get("leader"))
+            wait_for("a space", lambda: self.quorate("space", "create", "tenant", "--listen", self.at["own", "tenant"], *self.ports_of_tenant()))
+            for space in SPACES:
+                self.fill(space)
+            for space in reversed(self.security.users):
+                self.call(space, "auth/user/add", {"name": "root", "password": "password"})
+                self.call(space, "auth/user/grant", {"user": "root", "role": "root"})
+                self.call(space, "auth/enable")
+            if NO_GATEWAY in self.security.flags:
+                self.member.kill()
+                start(self.security.flags)
+                for space in SPACES:
+                    wait_for(f"{space} to serve again", lambda: self.quorate("get", SECRET, "--space", space))
+        except BaseException:
+            self.__exit__(*sys.exc_info())
+            raise
+        return self
+
+    def __exit__(self, *error):
+        self.stack.close()
+        super().__exit__(*error)
+
+    def tls_flags(self):
+        server = ["--cert-file", str(self.certificate), "--key-file", str(self.key)] if self.tls else []
+        return server + (["--client-cert-auth", "--trusted-ca-file", str(self.ca.file)] if self.security.certificates else [])
+
+    def start_as_etcd(self, extra):
+        client, peer = f"http{'s' * self.tls}://{self.at['etcd']}", f"http://{self.member.peer}"
+        command = [QUORATE, "etcd", "--name", "n1", "--data-dir", str(self.member.data_dir), "--listen-client-urls", client,
+                   "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster",
+                   f"n1={peer}", "--listen-metrics-urls", f"http://{self.at['metrics']}", *self.tls_flags(), *extra]
+        with open(self.member.log, "ab") as log:
+            self.member.process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, "QUORATE_LISTEN_ADMIN": self.at["admin"]})
+
+    def start(self, extra):
+        security, port = self.security, lambda name: self.at[name].partition(":")[2]
+        zookeeper = {"admin.serverPort": port("admin_server"), "metricsProvider.httpPort": port("zookeeper_metrics"),
+                     "4lw.commands.whitelist": "*", "extendedTypesEnabled": "true", "clickhouseOperations": "true", "maxSessionTimeout": 600_000}
+        if security.zookeeper == "login":
+            zookeeper.update({"enforce.auth.enabled": "true", "enforce.auth.schemes": "digest"})
+        if security.zookeeper == "certificates":
+            store = self.directory / "store.pem"
+            store.write_text(self.key.read_text() + self.certificate.read_text())
+            zookeeper.update({"secureClientPort": port(("zookeeper", "default")), "secureClientPortAddress": "127.0.0.1",
+                              "ssl.keyStore.location": store, "ssl.trustStore.location": self.ca.file})
+        flags = ["--listen-zookeeper", "none" if security.zookeeper == "certificates" else self.at["zookeeper", "default"],
+                 "--zookeeper", ",".join(f"{key}={value}" for key, value in zookeeper.items()), "--bcrypt-cost", "4",
+                 "--listen-consul", self.at["consul", "default"], "--listen-dns", self.at["dns", "default"]]
+        if security.consul_policy:
+            flags += ["--consul", f"acl.enabled=true,acl.default_policy={security.consul_policy}"]
+        self.member.also_listens = [self.at["own", "default"] + "=default"]
+        self.member.start(*flags, *self.tls_flags(), *extra)
+
+    def ports_of_tenant(self):
+        kinds = () if self.security.as_etcd else ("zookeeper", "consul", "dns")
+        return [word for kind in kinds for word in (f"--listen-{kind}", self.at[kind, "tenant"])]
+
+    def context(self, with_certificate):
+        context = ssl.create_default_context(cafile=self.ca.file)
+        if with_certificate:
+            context.load_cert_chain(self.certificate, self.key)
+        return context
+
+    def http(self, name, tls, with_certificate=False):
+        if tls:
+            return contextlib.closing(http.client.HTTPSConnection(self.at[name], timeout=PATIENCE_SECONDS, context=self.context(with_certificate)))
+        return contextlib.closing(http.client.HTTPConnection(self.at[name], timeout=PATIENCE_SECONDS))
+
+    def zookeeper(self, space, with_certificate=False):
+        def wrap(socket):
+            return self.context(with_certificate).wrap_socket(socket, server_hostname="127.0.0.1")
+        return zk.Connection(self.at["zookeeper", space], timeout_ms=600_000, wrap=wrap if self.security.zookeeper == "certificates" else None)
+
+    def quorate(self, *arguments, check=True):
+        tls = ["--cacert", str(self.ca.file), "--cert", str(self.certificate), "--key", str(self.key)] if self.tls else []
+        done = subprocess.run([QUORATE, *arguments, "--endpoints", self.at["etcd"], "--timeout", "60", *tls], capture_output=True, text=True,
+                              timeout=PATIENCE_SECONDS)
+        if check and done.returncode != 0:
+            raise CommandFailed(f"{arguments}: {done.stderr}")
+        return done
+
+    def call(self, space, path, body=None):
+        """Calls the JSON gateway with a certificate. The member needs a gateway, and the space must have no users yet."""
+        with self.http("etcd", self.tls, True) as connection:
+            status, text = exchange(connection, "POST", f"/v3/{path}", body or {}, {"quorate-space": space})
+        if status != 200:
+            raise CommandFailed(f"{path}: {text}")
+        return json.loads(text)
+
+    def consul(self, space, method, path, body=None):
+        token = {"X-Consul-Token": self.consul_tokens[space]} if space in self.consul_tokens else {}
+        with self.http(("consul", space), self.tls, True) as connection:
+            status, text = exchange(connection, method, f"/v1/{path}", body, token)
+        if status != 200:
+            raise CommandFailed(f"{path}: {text}")
+        return json.loads(text or "{}")
+
+    def fill(self, space):
+        wait_for(f"{space} to serve", lambda: self.call(space, "lease/grant", {"ID": 7, "TTL": 3600}))
+        self.call(space, "kv/put", {"key": KEY, "value": KEY, "lease": 7})
+        self.call(space, "kv/put", {"key": base64.b64encode(b"led/7").decode(), "value": KEY})  # The leader of the election "led".
+        if not self.security.as_etcd:
+            self.fill_zookeeper(space)
+            self.fill_consul(space)
+
+    def fill_zookeeper(self, space):
+        acl = [(zk.ALL, "digest", zk.digest(LOGIN))] if self.security.znode_acls else zk.OPEN
+        owner = self.stack.enter_context(wait_for("ZooKeeper", lambda: self.zookeeper(space, True)))
+        owner.ok(zk.add_auth("digest", LOGIN.encode()))
+        owner.all_ok([zk.create(ZNODE, SECRET.encode(), acl), zk.create(CHILD, b"", acl, zk.EPHEMERAL), zk.create(ZNODE + "/spare", b"", acl),
+                      zk.create(ZNODE + "/spare2", b"", acl), zk.get_data(CHILD, True)])
+
+    def fill_consul(self, space):
+        if self.security.consul_policy:
+            self.consul_tokens[space] = wait_for("a token", lambda: self.consul(space, "PUT", "acl/bootstrap"))["SecretID"]
+        session = wait_for("the node to be registered", lambda: self.consul(space, "PUT", "session/create", {"Name": SECRET}))
+        query = self.consul(space, "POST", "query", {"Name": "named", "Service": {"Service": SECRET}})
+        self.consul_ids[space] = {"session": session["ID"], "query": query["ID"]}
+        for path, body in [(f"kv/{SECRET}", SECRET), (f"event/fire/{SECRET}", ""), ("catalog/register", {"Node": SECRET, "Address": "127.0.0.1"}),
+                           ("agent/service/register", {"Name": SECRET, "Check": {"CheckID": "ttl", "TTL": "1h", "Status": "passing"}}),
+                           ("coordinate/update", COORDINATE), ("agent/service/register", {"Name": "spare"}),
+                           ("agent/check/register", {"Name": "spare", "TTL": "1h", "Status": "passing"})]:
+            self.consul(space, "PUT", path, body)
