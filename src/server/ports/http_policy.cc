@@ -51,8 +51,10 @@ net::HttpFilter MakeHttpFilter(const HttpAccess& http, std::optional<net::HttpRe
     // The whitelist prevents DNS rebinding. TLS prevents it too, because the browser checks the server's name.
     if (!encrypted && !http.hosts.empty() && !http.hosts.contains(HostWithoutPort(HeaderOrEmpty(request, "host")))) {
       result.refusal = PlainText(421, "the Host header was unrecognized: add it to --host-whitelist, or use TLS\n");
-    } else if (frontend::etcd::Gateway::IsPath(request.target)) {
+    } else if (gateway_refusal && frontend::etcd::Gateway::IsPath(request.target)) {
       result.refusal = gateway_refusal;
+      // As in etcd, a browser's preflight request succeeds on every path.
+      if (request.method == "OPTIONS") result.refusal = net::HttpResponse{200, "", "", gateway_refusal->headers};
     }
     if (!http.origins.empty()) {
       const std::string origin = HeaderOrEmpty(request, "origin");
