@@ -5,7 +5,9 @@
 
 #include "base/bug.h"
 #include "consensus/quorum/quorum.h"
+#include "coord/auth/auth.h"
 #include "coord/errors.h"
+#include "coord/znode/tree.h"
 
 namespace quorate::fleet {
 namespace {
@@ -215,7 +217,10 @@ Copy::Figures Copy::Look() const {
           host_->present().now(),
           machine.backlog_bytes(),
           RequestsIn(status),
-          reads_};
+          reads_,
+          host_->present().once(),
+          machine.auth().enabled(),
+          host_->machine().znodes().tree().HasAcls()};
 }
 
 Copy::Figures Copy::figures() const {

@@ -38,6 +38,7 @@ class Copy {
     LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
     bool present = false;
     std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
+    bool caught_up_once = false, users = false, znode_acls = false;
   };
 
   // Blocks while it reads what the store has. REQUIRES that its group has begun in the log.

@@ -40,6 +40,7 @@ class Acls {
   void CountUse(std::uint64_t number, int change);
 
   void Sweep();
+  std::size_t size() const { return lists_.size(); }
   std::uint64_t bytes() const { return bytes_; }
 
  private:

@@ -229,6 +229,12 @@ void ZnodeTree::Rollback() {
   Commit();
 }
 
+bool ZnodeTree::HasAcls() const {
+  if (acls_.size() != 1) return acls_.size() > 1;
+  const std::optional<Znode> config = Find(kConfigZnode);
+  return !config || *AclOf(*config) != Acl{{AclEntry::kRead, {"world", "anyone"}}};
+}
+
 void ZnodeTree::Plant() {
   if (root_) return;
   for (const std::string_view path : {std::string_view("/"), kSystemZnode, kQuotaZnode}) Put(path, {});

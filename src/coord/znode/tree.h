@@ -43,6 +43,8 @@ class ZnodeTree {
   std::vector<std::string> Subtree(std::string_view path) const;  // children before parents, so `path` last
   std::vector<std::string> EphemeralsOf(SessionId session) const;
 
+  // Returns true if a znode has an ACL, apart from the built-in one of /zookeeper/config. Takes constant time.
+  bool HasAcls() const;
   const Ephemerals& ephemerals() const { return ephemerals_; }
   const Paths& mortals() const { return mortals_; }  // containers and TTL nodes
   bool has_ttl_nodes() const { return ttl_nodes_ > 0; }

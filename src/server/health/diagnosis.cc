@@ -57,6 +57,9 @@ Findings Diagnose(const Picture& picture, std::int64_t backup_age_seconds) {
   for (const Vitals& member : picture.heard()) CheckMember(member, &findings);
   CheckIntegrity(picture, &findings);
   CheckCluster(picture, backup_age_seconds, &findings);
+  std::vector<MemberAccess> reports;
+  for (const Vitals& member : picture.heard()) reports.push_back({member.name, &member.access});
+  for (Finding& finding : CheckAccess(reports)) findings.push_back(std::move(finding));
   SortWorstFirst(&findings);
   return findings;
 }

@@ -45,6 +45,7 @@ enum class Check : std::uint8_t {
   kOnePlace,
   kEvenVoters,
   kBackup,
+  kAccess,
 };
 // As --json and --ignore say them, in the same order.
 const std::vector<std::string>& CheckNames();
@@ -61,6 +62,7 @@ struct Finding {
   std::string member;  // empty: it is about the cluster
   std::string what;
   std::vector<Remedy> mend;
+  std::vector<std::string> details = {};  // Each is shown on a line of its own.
 };
 using Findings = std::vector<Finding>;
 

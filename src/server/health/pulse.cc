@@ -184,6 +184,7 @@ Vitals Pulse::Own() const {
   }
   own.sync_waits_ms = env::SyncUnderWayNs() / kNsPerMs;
   for (const Reactors::Thread& thread : sources_.reactors.threads()) own.connections += thread.counted.connections_open;
+  own.access = sources_.access;
   own.connections_max = sources_.connections_max;
   own.spaces = std::ssize(sources_.backend.machine().spaces().all());
   const std::vector<std::string> ports = sources_.port_troubles();

@@ -45,6 +45,7 @@ class Pulse {
     std::function<bool()> disk_full;
     std::function<std::vector<std::string>()> port_troubles;
     std::function<Integrity()> integrity;
+    const AccessReport& access;
   };
 
   explicit Pulse(Sources sources);

@@ -36,6 +36,26 @@ void EachField(Of<Certificate> auto& of, auto visit) {
   visit("trouble", of.trouble);
 }
 
+void EachField(Of<ListenerAccess> auto& of, auto visit) {
+  visit("protocol", of.protocol);
+  visit("protection", of.protection);
+  visit("address", of.address);
+}
+
+void EachField(Of<SpaceAccess> auto& of, auto visit) {
+  visit("is_default", of.is_default);
+  visit("users", of.users);
+  visit("znode_acls", of.znode_acls);
+  visit("listeners", of.listeners);
+  visit("names", of.names);
+  visit("more", of.more);
+}
+
+void EachField(Of<AccessReport> auto& of, auto visit) {
+  visit("listeners", of.listeners);
+  visit("spaces", of.spaces);
+}
+
 void EachField(Of<Room> auto& of, auto visit) {
   visit("free_bytes", of.free_bytes);
   visit("size_bytes", of.size_bytes);
@@ -101,6 +121,7 @@ void EachField(Of<Vitals> auto& of, auto visit) {
   visit("port_trouble", of.port_trouble);
   visit("certificates", of.certificates);
   visit("integrity", of.integrity);
+  visit("access", of.access);
 }
 
 template <class T>
@@ -181,6 +202,7 @@ void WithholdPlaces(Vitals* vitals) {
   for (Divergence& divergence : vitals->integrity.examples) {
     if (divergence.space != "default") divergence.space.clear();
   }
+  vitals->access.Withhold();
   for (Seat& seat : vitals->seats) seat.peer_url = seat.client_url = seat.trouble = "";
   for (Certificate& certificate : vitals->certificates) {
     certificate.file.clear();

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "server/health/access.h"
 
 namespace quorate::server::health {
 
@@ -109,6 +110,7 @@ struct Vitals {
   std::string port_trouble;        // of the first of them
   std::vector<Certificate> certificates;
   Integrity integrity;
+  AccessReport access;
 
   const Seat* SeatOf(ReplicaId member) const;  // null: none
   bool Reaches(ReplicaId member) const;
