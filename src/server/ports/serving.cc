@@ -63,19 +63,21 @@ Status Serving::Bind() {
 Status Serving::Open(Running member) {
   member_.emplace(std::move(member));
   OpenFronts();
+  if (quarantined()) return Status::Ok();
   RETURN_IF_ERROR(OpenZooKeeper());
   RETURN_IF_ERROR(OpenConsul());
   return entrances_->Open();
 }
 
 Status Serving::StartDrivers() {
-  if (config_.databases.empty()) return Status::Ok();
+  if (config_.databases.empty() || quarantined()) return Status::Ok();
   drivers_.emplace(*frontend_, reactor_);
   recovery_->ExpectRecovery([this] { return drivers_ ? drivers_->problem() : ""; });
   return drivers_->Start(config_, executor_);
 }
 
 void Serving::Announce() const {
+  if (quarantined()) return;
   LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
   if (edges_ > 0) {
     LogInfo("reactors for clients beside the home thread: " + std::to_string(edges_) +
@@ -93,7 +95,7 @@ void Serving::Look(std::uint64_t now) {
   pulse_->Look(now);
   leaders_.See(member_->host.group().leadership().leader.value_or(ReplicaId()));
   peer_times_.Look(now, member_->transport);
-  entrances_->Tick();
+  if (!quarantined()) entrances_->Tick();
 }
 
 void Serving::NoteJoiner(const HostPort& peer) {
@@ -143,7 +145,8 @@ void Serving::OpenFronts() {
   admin_ = std::make_unique<Admin>(Sources(),
                                    StatusSources{config_, member_->host.backend(), meter_, *pulse_, *recovery_,
                                                  member_->spaces.overview(), clock_.MonotonicNs()},
-                                   *doors_);
+                                   quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*doors_));
+  quarantine_notice_.Say("this member is quarantined because its state has diverged");
   frontend_->ServeMetrics(
       [this] { return RenderMetrics(Sources()) + member_->spaces.overview().Metrics(!machine().auth().enabled()); });
   const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
@@ -153,7 +156,7 @@ void Serving::OpenFronts() {
   fronts_.probes.Become(nullptr, *probes_, count);
   reactors_->Start(edges_, fronts_.etcd, entrances_->lobby(), frontend_options);
   member_->spaces.backends().LendTo(reactors_->OfEdges());
-  etcd_->Accept();
+  quarantined() ? etcd_->Close() : etcd_->Accept();
 }
 
 // Of those for clients. Each of its clients has a connection of its own, and who opens the port has it for them.
@@ -189,7 +192,8 @@ void Serving::TakePulse() {
   pulse_.emplace(health::Pulse::Sources{config_, member_->host.group(), member_->host.backend(), member_->transport,
                                         member_->node.transport, member_->memory, member_->node.disk, clock_,
                                         *reactors_, meter_, *recovery_, descriptors_.client_connections,
-                                        member_->out_of_room, [this] { return Troubles(); }, access_->report()});
+                                        member_->out_of_room, [this] { return Troubles(); },
+                                        [this] { return member_->spaces.integrity().Report(); }, access_->report()});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
     return health::EncodeVitals(pulse_->All());

@@ -79,6 +79,8 @@ class Serving {
   std::size_t ConsulDescriptors() const;
   void TakePulse();
   MetricsSources Sources();
+  // A quarantined member opens no port for clients, so that they fail over. Its admin port serves no data.
+  bool quarantined() const { return member_->host.group().quarantined(); }
   coord::Machine& machine() const { return member_->host.machine(); }
 
   const ServeConfig& config_;
@@ -102,6 +104,7 @@ class Serving {
   std::optional<RecoveryReport> recovery_;
   std::optional<AccessSurvey> access_;
   std::optional<health::Pulse> pulse_;
+  Front quarantine_notice_;  // Stands in for the client port behind the admin port.
   std::unique_ptr<Admin> admin_;
   std::optional<Drivers> drivers_;
   std::optional<ProbePort> probes_;
