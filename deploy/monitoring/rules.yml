@@ -50,6 +50,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }} refuses writes: {{ $labels.type }}"
           description: "Remove the cause, then: quorate alarm disarm. `quorate doctor` says how the cluster is."
+      - alert: QuorateDiverged
+        expr: |-
+          quorate_replicas_quarantined{job=~".*quorate.*"} + quorate_replicas_differing{job=~".*quorate.*"} > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a replica whose state differs from another"
+          description: "quorate doctor names the space and the next step. `quorate doctor` says how the cluster is."
       - alert: QuorateSpaceDown
         expr: |-
           max by (job) (quorate_spaces_without_majority{job=~".*quorate.*"} and quorate_has_leader{job=~".*quorate.*"} == 1) > 0
