@@ -19,6 +19,10 @@ std::uint64_t Feed::now_ns() const {
   return state_->cluster_time.known();
 }
 
+std::uint32_t Feed::feature_level() const {
+  return state_->level.now();
+}
+
 std::uint64_t Feed::bytes() const {
   return store().bytes();
 }

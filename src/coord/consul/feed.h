@@ -34,6 +34,7 @@ class Feed {
   void Leave(Listener* listener) { std::erase(listeners_, listener); }
   const Store& store() const;    // not to be kept
   std::uint64_t now_ns() const;  // cluster time, as far as it is known here
+  std::uint32_t feature_level() const;
 
   // For the machine.
   std::uint64_t bytes() const;

@@ -1,33 +1,65 @@
 #include "coord/consul/instances.h"
 
-#include <algorithm>
-
 namespace quorate::coord::consul {
+namespace {
 
-std::vector<const Check*> ChecksOf(const Store& store, const Service& service) {
-  std::vector<const Check*> checks;
-  for (const std::string& owner : {OnNode(service.node, ""), KeyOf(service)}) {
-    for (const Check& check : store.Linked<Check>(By::kInstance, owner)) checks.push_back(&check);
-  }
+Checks ChecksOwnedBy(const Store& store, std::string_view owner) {
+  Checks checks;
+  for (const Check& check : store.Linked<Check>(By::kInstance, owner)) checks.push_back(&check);
   return checks;
+}
+
+}  // namespace
+
+Instance InstanceOf(const Store& store, const Service& service, const Instance* previous) {
+  Instance instance{store.Find<Node>(Lower(service.node)), &service, ChecksOwnedBy(store, KeyOf(service))};
+  if (previous != nullptr && previous->node == instance.node) {
+    instance.node_checks = previous->node_checks;
+  } else if (Checks checks = ChecksOwnedBy(store, OnNode(service.node, "")); !checks.empty()) {
+    instance.node_checks = std::make_shared<const Checks>(std::move(checks));
+  }
+  return instance;
 }
 
 std::vector<Instance> InstancesOf(const Store& store, std::string_view name) {
   std::vector<Instance> instances;
   for (const Service& service : store.Linked<Service>(By::kName, Lower(name))) {
-    const Node* node = store.Find<Node>(Lower(service.node));  // an import may bring it later
-    if (node != nullptr) instances.push_back({node, &service, ChecksOf(store, service)});
+    instances.push_back(InstanceOf(store, service, instances.empty() ? nullptr : &instances.back()));
   }
+  std::erase_if(instances, [](const Instance& one) { return one.node == nullptr; });  // an import may bring it later
   return instances;
 }
 
-bool HasTag(const Service& service, std::string_view tag) {
-  return std::ranges::any_of(service.tags,
-                             [wanted = Lower(tag)](const std::string& has) { return Lower(has) == wanted; });
+bool CheckMatcher::Matches(const Instance& instance) {
+  if (node_checks_ != instance.node_checks) {
+    node_checks_ = instance.node_checks;
+    node_matches_ = node_checks_ != nullptr && std::ranges::any_of(*node_checks_, std::ref(test_));
+  }
+  return node_matches_ || std::ranges::any_of(instance.checks, std::ref(test_));
+}
+
+void TagMatcher::Require(std::string_view tag) {
+  if (!std::exchange(conditions_[Lower(tag)].required, true)) ++required_;
+}
+
+bool TagMatcher::Matches(const Service& service) {
+  if (conditions_.empty()) return true;
+  ++services_;
+  std::size_t found = 0;
+  for (const std::string_view tag : service.tags) {
+    const auto condition = conditions_.find(Lower(tag));
+    if (condition == conditions_.end()) continue;
+    if (condition->second.forbidden) return false;
+    if (std::exchange(condition->second.last_seen, services_) != services_) ++found;
+  }
+  return found == required_;
 }
 
 bool HasAll(const Pairs& meta, const Pairs& wanted) {
-  return std::ranges::all_of(wanted, [&meta](const Pair& pair) { return std::ranges::find(meta, pair) != meta.end(); });
+  return std::ranges::all_of(wanted, [&meta](const Pair& pair) {
+    const auto found = std::ranges::lower_bound(meta, pair.name, {}, &Pair::name);
+    return found != meta.end() && *found == pair;
+  });
 }
 
 }  // namespace quorate::coord::consul

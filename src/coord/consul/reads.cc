@@ -4,12 +4,6 @@
 #include "coord/errors.h"
 
 namespace quorate::coord::consul {
-namespace {
-
-constexpr std::uint64_t kResultBytesMax = 64 << 20;
-constexpr std::uint64_t kBytesAroundResult = 100;
-
-}  // namespace
 
 std::string Title(const Entry& entry) {
   return "key " + Quote(entry.key);
@@ -33,12 +27,14 @@ void Results::Show(const Entry& entry) {
   Add(Pack(Entry{entry.key, {}, entry.flags, entry.session, entry.lock_index, entry.create_index, entry.modify_index}));
 }
 
+// A failure can quote a large record. Stopping a list that has already failed changes no state.
 bool Results::full() const {
-  return bytes_ > kResultBytesMax;
+  return bytes_ > kResultBytesMax || failure_bytes_ > kResultBytesMax;
 }
 
 void Results::End(const Status& status) {
   if (!status.ok()) outcome_.failures.push_back({ended_, status.message(), status.code() == StatusCode::kAborted});
+  failure_bytes_ += status.message().size();
   if (full()) outcome_.failures.push_back({ended_, errors::ReadsTooMuch().message()});
   ++ended_;
 }

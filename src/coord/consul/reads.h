@@ -11,6 +11,9 @@
 
 namespace quorate::coord::consul {
 
+inline constexpr std::uint64_t kResultBytesMax = 64 << 20;
+inline constexpr std::uint64_t kBytesAroundResult = 100;
+
 inline Status Declined(std::string text) {
   return {StatusCode::kAborted, std::move(text)};
 }
@@ -44,7 +47,7 @@ class Results {
 
   Outcome outcome_;
   std::uint32_t ended_ = 0;
-  std::uint64_t bytes_ = 0;
+  std::uint64_t bytes_ = 0, failure_bytes_ = 0;
 };
 
 }  // namespace quorate::coord::consul

@@ -10,6 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "coord/consul/text_list.h"
+
 namespace quorate::coord::consul {
 
 using Index = std::uint64_t;  // a revision of the group
@@ -83,7 +85,7 @@ struct TaggedAddress {
 struct Service {
   static constexpr RecordKind kKind = RecordKind::kService;
   std::string node = {}, id = {}, name = {};
-  Texts tags = {};
+  TextList tags = {};
   std::string address = {};
   std::int64_t port = 0;
   std::vector<TaggedAddress> tagged_addresses = {};  // sorted by tag
@@ -111,7 +113,7 @@ struct Check {
   std::string node = {}, id = {}, name = {}, status = {}, notes = {}, output = {};
   std::string service_id = {};    // empty: it is of the whole node
   std::string service_name = {};  // this and the tags are copied when the check is written
-  Texts service_tags = {};
+  TextList service_tags = {};     // read them with TagsOf (check_tags.h)
   std::string type = {};
   Definition definition = {};
   bool hidden = false;    // its definition came by /v1/agent, and is shown to nobody

@@ -1,9 +1,11 @@
 #include "coord/consul/store.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/bug.h"
 #include "base/prefix.h"
+#include "coord/consul/check_tags.h"
 #include "coord/rows.h"
 #include "coord/tables.h"
 
@@ -24,9 +26,10 @@ Links LinksOf(const Entry& entry) {
 }
 Links LinksOf(const Session& session) {
   Links links{{By::kNode, Lower(session.node)}};
-  for (const Texts* checks : {&session.node_checks, &session.service_checks, &session.checks}) {
-    for (const std::string& id : *checks) links.push_back({By::kCheck, OnNode(session.node, id)});
-  }
+  std::set<std::string_view> ids;
+  for (const Texts* checks : {&session.node_checks, &session.service_checks, &session.checks})
+    ids.insert(checks->begin(), checks->end());
+  for (const std::string_view id : ids) links.push_back({By::kCheck, OnNode(session.node, id)});
   return links;
 }
 Links LinksOf(const Node& node) {
@@ -36,13 +39,14 @@ Links LinksOf(const Service& service) {
   return {{By::kName, Lower(service.name)}, {By::kNode, Lower(service.node)}};
 }
 Links LinksOf(const Check& check) {
-  return {{By::kName, Lower(check.service_name)},
-          {By::kNode, Lower(check.node)},
-          {By::kInstance, OnNode(check.node, check.service_id)}};
+  Links links{{By::kName, Lower(check.service_name)},
+              {By::kNode, Lower(check.node)},
+              {By::kInstance, OnNode(check.node, check.service_id)}};
+  if (HasLinkedTags(check)) links.push_back({By::kTags, OnNode(check.node, check.service_id)});
+  return links;
 }
 Links LinksOf(const PreparedQuery& query) {
   Links links{{By::kSession, Lower(query.session)}};
-  if (!query.template_type.empty()) links.push_back({By::kOrder, ""});
   if (!query.template_type.empty() || !query.name.empty()) links.push_back({By::kName, Lower(query.name)});
   return links;
 }
@@ -112,6 +116,32 @@ Store::Store(Tables& tables) : tables_(tables) {
   });
 }
 
+Store::~Store() {
+  const auto orphans = std::make_shared<const AllRows>(std::move(rows_));
+  for (const std::weak_ptr<Pinned>& weak : pins_) {
+    if (const auto pin = weak.lock()) pin->orphans = orphans;
+  }
+}
+
+std::shared_ptr<const void> Store::Pin() const {
+  std::erase_if(pins_, [](const std::weak_ptr<Pinned>& pin) { return pin.expired(); });
+  auto pin = std::make_shared<Pinned>();
+  pins_.push_back(pin);
+  return pin;
+}
+
+// A pin holds only the first version of each row, so it never holds more than the state that it pinned.
+void Store::KeepPinnedRecords() {
+  for (const std::weak_ptr<Pinned>& weak : pins_) {
+    const auto pin = weak.lock();
+    if (pin == nullptr) continue;
+    for (const Step& step : journal_) {
+      const auto original = pin->originals.try_emplace(static_cast<char>(step.kind) + step.key, step.before).first;
+      if (original->second == nullptr && step.after == nullptr) pin->originals.erase(original);
+    }
+  }
+}
+
 std::pair<Store::Rows::const_iterator, Store::Rows::const_iterator> Store::Within(const Rows& rows,
                                                                                   std::string_view prefix,
                                                                                   std::string_view from) {
@@ -152,6 +182,7 @@ void Store::Change(RecordKind kind, std::string key, Held record) {
 
 void Store::Commit(Texts topics) {
   news_ = std::move(topics);
+  KeepPinnedRecords();
   for (const Step& step : std::exchange(journal_, {})) {
     const auto row = [&step](const Held& record) {
       return record ? HandlingOf(step.kind)->encode(record.get()) : std::string();

@@ -30,7 +30,8 @@ enum class By : char {
   kInstance,  // checks, by OnNode(node, service_id)
   kCheck,     // sessions
   kSession,   // entries, queries
-  kOrder,     // no owner: timers by when they are due, tombstones by age, held entries and templates by key
+  kOrder,     // no owner: timers by when they are due, tombstones by age, held entries by key
+  kTags,      // checks that show the tags of their service (check_tags.h), by OnNode(node, service_id)
 };
 
 class Store {
@@ -55,6 +56,14 @@ class Store {
   };
 
   explicit Store(Tables& tables);  // reads kConsul
+  Store(const Store&) = delete;
+  Store& operator=(const Store&) = delete;
+  ~Store();
+
+  // Keeps all current records alive until the result is released, even if the store is destroyed. Records are
+  // immutable, so a reader may collect pointers now and follow them later on any thread. The store itself must not be
+  // used there. Each pin adds work to every commit, so hold only a few at a time.
+  std::shared_ptr<const void> Pin() const;
 
   // By KeyOf; null: there is none.
   template <class Record>
@@ -104,6 +113,11 @@ class Store {
     std::string key;
     Held before, after;
   };
+  using AllRows = std::array<Rows, static_cast<std::size_t>(RecordKind::kNote) + 1>;
+  struct Pinned {
+    Rows originals;  // by row key, what each changed row held when it was pinned; null: the row did not exist
+    std::shared_ptr<const AllRows> orphans;  // the rows of a store that was destroyed
+  };
 
   static std::pair<Rows::const_iterator, Rows::const_iterator> Within(const Rows& rows, std::string_view prefix,
                                                                       std::string_view from);
@@ -112,11 +126,13 @@ class Store {
   const void* Find(RecordKind kind, std::string_view key) const;
   void Change(RecordKind kind, std::string key, Held record);
   Held Place(RecordKind kind, const std::string& key, const Held& record);  // returns what was there
+  void KeepPinnedRecords();
 
   Tables& tables_;
-  std::array<Rows, static_cast<std::size_t>(RecordKind::kNote) + 1> rows_;
+  AllRows rows_;
   Rows links_;
   std::vector<Step> journal_;
+  mutable std::vector<std::weak_ptr<Pinned>> pins_;
   Texts news_;
   std::uint64_t bytes_ = 0;
 };

@@ -61,8 +61,9 @@ void Transaction::Touch(const Record& record) {
   }
 }
 
+// Once for each node is enough: a service that this command writes later touches its own topic.
 void Transaction::TouchServicesOn(std::string_view node) {
-  if (QUORATE_BUG(consul_node_moves_no_service)) return;
+  if (QUORATE_BUG(consul_node_moves_no_service) || !nodes_with_touched_services_.insert(Lower(node)).second) return;
   for (const Service& service : store_.Linked<Service>(By::kNode, Lower(node))) Touch(About::kService, service.name);
 }
 

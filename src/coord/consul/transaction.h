@@ -103,6 +103,7 @@ class Transaction {
   Index taken_ = 0;
   const std::uint64_t now_ns_;
   std::set<std::string> touched_;
+  std::set<std::string> nodes_with_touched_services_;
   Results results_;
 };
 

@@ -64,8 +64,10 @@ Outcome Transaction::Delayed(const Operations& operations) const {
 
 Status Transaction::Set(Session session) {
   if (store_.Find<Node>(Lower(session.node)) == nullptr) return Status::NotFound("Missing node registration");
+  std::set<std::string_view> seen;
   for (const Texts* checks : {&session.checks, &session.node_checks, &session.service_checks}) {
     for (const std::string& id : *checks) {
+      if (!seen.insert(id).second) continue;
       const Check* check = store_.Find<Check>(OnNode(session.node, id));
       if (check == nullptr) return Status::NotFound("Missing check '" + id + "' registration");
       if (check->status == kCritical) return Status::FailedPrecondition("Check '" + id + "' is in critical state");

@@ -1,5 +1,7 @@
 // /v1/acl: policies, roles and tokens.
 #include <algorithm>
+#include <map>
+#include <set>
 #include <type_traits>
 
 #include "frontend/consul/call.h"
@@ -29,12 +31,29 @@ const Record* FindAcl(const Call& call, std::string_view id) {
 
 enum class Detail : std::uint8_t { kListed, kWithoutSecret, kWhole };
 
+// LinkTargets replaces the store for a Renderer that shows links to policies and roles.
+class LinkTargets {
+ public:
+  explicit LinkTargets(const Store& store) {
+    for (const Policy& policy : store.All<Policy>()) targets_[{Policy::kKind, KeyOf(policy)}] = &policy;
+    for (const Role& role : store.All<Role>()) targets_[{Role::kKind, KeyOf(role)}] = &role;
+  }
+  template <class Record>
+  const Record* Find(const std::string& key) const {
+    const auto found = targets_.find({Record::kKind, key});
+    return found == targets_.end() ? nullptr : static_cast<const Record*>(found->second);
+  }
+
+ private:
+  std::map<std::pair<RecordKind, std::string>, const void*> targets_;
+};
+
 // A link outlives what it names, and is not shown then.
 template <class Record>
-void ShowLinks(Output& out, const Store& store, Output::Name name, const Texts& ids) {
+void ShowLinks(Output& out, const auto& store, Output::Name name, const Texts& ids) {
   bool any = false;
   for (const std::string& id : ids) {
-    const Record* record = store.Find<Record>(Lower(id));
+    const Record* record = store.template Find<Record>(Lower(id));
     if (record == nullptr) continue;
     if (!std::exchange(any, true)) out.Array(name);
     out.Object().Text("ID", record->id).Text("Name", record->name).End();
@@ -42,7 +61,7 @@ void ShowLinks(Output& out, const Store& store, Output::Name name, const Texts& 
   if (any) out.End();
 }
 
-void ShowGrants(Output& out, const Store& store, const Grants& grants) {
+void ShowGrants(Output& out, const auto& store, const Grants& grants) {
   ShowLinks<Policy>(out, store, "Policies", grants.policies);
   if (!grants.services.empty()) {
     out.Array("ServiceIdentities");
@@ -65,19 +84,19 @@ Output& EndAcl(Output& out, const Record& record) {
   return out.Base64("Hash", Sha256Of(record.id + std::to_string(record.modify_index))).Indexes(record).End();
 }
 
-Output& ShowAcl(Output& out, const Store&, const Policy& policy, Detail detail) {
+Output& ShowAcl(Output& out, const auto&, const Policy& policy, Detail detail) {
   out.Text("ID", policy.id).Text("Name", policy.name).Text("Description", policy.description);
   if (detail != Detail::kListed) out.Text("Rules", policy.rules);
   if (detail == Detail::kListed || !policy.datacenters.empty()) out.List("Datacenters", policy.datacenters, "null");
   return EndAcl(out, policy);
 }
 
-Output& ShowAcl(Output& out, const Store& store, const Role& role, Detail) {
+Output& ShowAcl(Output& out, const auto& store, const Role& role, Detail) {
   ShowGrants(out.Text("ID", role.id).Text("Name", role.name).Text("Description", role.description), store, role.grants);
   return EndAcl(out, role);
 }
 
-Output& ShowAcl(Output& out, const Store& store, const Token& token, Detail detail) {
+Output& ShowAcl(Output& out, const auto& store, const Token& token, Detail detail) {
   out.Text("AccessorID", token.id);
   if (detail != Detail::kListed) out.Text("SecretID", detail == Detail::kWhole ? token.secret : kHiddenSecret);
   ShowGrants(out.Text("Description", token.description), store, token.grants);
@@ -98,15 +117,16 @@ Status ListAcls(Call& call) {
   [[maybe_unused]] const auto among = [&call](const char* parameter, const Texts& ids) {
     return call.request[parameter].empty() || std::ranges::count(ids, call.request[parameter]) != 0;
   };
-  Output out;
-  out.Array();
+  std::vector<const Record*> records;
   for (const Record& record : call.store().All<Record>()) {
     bool wanted = FindAcl<Record>(call, record.id) != nullptr;
     if constexpr (requires { record.grants; }) wanted = wanted && among("policy", record.grants.policies);
     if constexpr (requires { record.roles; }) wanted = wanted && among("role", record.roles) && among("authmethod", {});
-    if (wanted) ShowAcl(out.Object(), call.store(), record, Detail::kListed);
+    if (wanted) records.push_back(&record);
   }
-  return call.Json(out);
+  return call.RenderArray(std::move(records), [targets = LinkTargets(call.store())](Output& out, const Record* record) {
+    ShowAcl(out.Object(), targets, *record, Detail::kListed);
+  });
 }
 
 template <class Record, bool kNamed = false>
@@ -132,6 +152,7 @@ Status GetOwnToken(Call& call) {
 template <class Record>
 Status ResolveLinks(const Store& store, Texts* links) {
   Texts ids;
+  std::set<std::string_view> seen;
   for (const std::string& link : *links) {
     const bool named = link.starts_with(kByName);
     const Record* found =
@@ -139,7 +160,7 @@ Status ResolveLinks(const Store& store, Texts* links) {
     if (found == nullptr)
       return Error("No such ACL " + Lower(Noun<Record>()) + (named ? " with name " : " with ID ") +
                    Quote(link.substr(named ? 1 : 0)));
-    if (std::ranges::count(ids, found->id) == 0) ids.push_back(found->id);
+    if (seen.insert(found->id).second) ids.push_back(found->id);
   }
   *links = std::move(ids);
   return {};

@@ -1,6 +1,8 @@
 // /v1/agent: services, checks and maintenance. An agent has no state of its own here: it is a node in the catalogue.
 #include <algorithm>
+#include <set>
 
+#include "coord/consul/check_tags.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/filter.h"
 #include "frontend/consul/parse.h"
@@ -89,9 +91,10 @@ Status RegisterService(Call& call) {
   }
   const std::string& replace = call.request["replace-existing-checks"];
   if (call.request.Has("replace-existing-checks") && (replace.empty() || Lower(replace) == "true")) {
+    std::set<std::string> kept;
+    for (const Check& check : given->checks) kept.insert(KeyOf(check));
     for (const Check& old : call.store().Linked<Check>(By::kInstance, KeyOf(service))) {
-      const auto same = [key = KeyOf(old)](const Check& check) { return KeyOf(check) == key; };
-      if (std::ranges::none_of(given->checks, same)) operations.push_back(Op(Verb::kDelete, old));
+      if (!kept.contains(KeyOf(old))) operations.push_back(Op(Verb::kDelete, Check{old.node, old.id}));
     }
   }
   return call.Write(operations, SayWound);
@@ -117,7 +120,7 @@ Status Deregister(Call& call) {
   const Record* found = FindOwn<Record>(call, call.request.name);
   if (found == nullptr || IsOfRoster(*found)) return call.Send(200);
   RETURN_IF_ERROR(MayChange(call, *found));
-  return call.Write({Op(Verb::kDelete, *found)}, Call::SayNothing);
+  return call.Write({Op(Verb::kDelete, Record{found->node, found->id})}, Call::SayNothing);
 }
 
 std::string Captured(const Check& check, const std::string& output) {
@@ -202,17 +205,39 @@ bool IsListed(const Rights& rights, const Check& check) {
   return !IsOfRoster(check) && rights.SeesAlone(check);
 }
 
+// A service, or a check together with the service whose tags it shows.
+using Listing = std::pair<const Service*, const Check*>;
+
+Listing ListingOf(const Store&, const Service& service) {
+  return {&service, nullptr};
+}
+Listing ListingOf(const Store& store, const Check& check) {
+  return {LinkedService(store, check), &check};
+}
+
+void ShowListing(Output& out, const Listing& listing) {
+  const auto [service, check] = listing;
+  check == nullptr ? ShowLocal(out, *service) : ShowLocal(out, *check, service);
+}
+
 template <class Record>
 Status ListOwn(Call& call, const Record& specimen) {
-  const auto show = [](Output& out, const Record& record) { ShowLocal(out, record); };
-  const Result<Filter> filter = Filter::Of(call.request["filter"], specimen, show);
+  const Result<Filter> filter = Filter::Of(call.request["filter"], ListingOf(call.store(), specimen), ShowListing);
   if (!filter.ok()) return filter.status();
-  Output out;
-  out.Object();
+  if (!call.rights().ReadsAny(Resource::kService) && !call.rights().ReadsAny(Resource::kNode)) return call.Json("{}");
+  std::vector<std::pair<std::string_view, Listing>> items;
   for (const Record& record : call.store().Linked<Record>(By::kNode, Lower(call.node()))) {
-    if (IsListed(call.rights(), record) && filter->Passes(record, show)) show(out.Key(record.id), record);
+    if (IsListed(call.rights(), record)) items.emplace_back(record.id, ListingOf(call.store(), record));
   }
-  return call.Json(out);
+  auto render = [items = std::move(items), filter = *filter](Output& out) {
+    RETURN_IF_ERROR(filter.Prepare(out));
+    out.Object();
+    for (const auto& [id, listing] : items) {
+      if (!out.full() && filter.Passes(listing, ShowListing, out)) ShowListing(out.Key(id), listing);
+    }
+    return Status();
+  };
+  return call.RenderJson(std::move(render), filter->lane());
 }
 
 Status GetOwnService(Call& call) {
@@ -233,60 +258,81 @@ struct Verdict {
   std::string status = kPassing;
 };
 
-Verdict ShowHealth(Output& out, const Store& store, const Service& service) {
+// Finds the health of instances that come ordered by node.
+class HealthAggregator {
+ public:
+  Verdict Of(const Instance& instance) {
+    if (maintenance_.Matches(instance)) return {503, "maintenance"};
+    if (critical_.Matches(instance)) return {503, kCritical};
+    return warning_.Matches(instance) ? Verdict{429, kWarning} : Verdict();
+  }
+
+ private:
+  CheckMatcher maintenance_{
+      [](const Check* check) { return check->id == kNodeMaintenance || check->id.starts_with(kServiceMaintenance); }};
+  CheckMatcher critical_{[](const Check* check) {
+    return check->id != kSerfHealth && check->status != kPassing && check->status != kWarning;
+  }};
+  CheckMatcher warning_{[](const Check* check) { return check->id != kSerfHealth && check->status == kWarning; }};
+};
+
+void ShowHealth(Output& out, const Instance& instance, const Verdict& verdict) {
   constexpr std::string_view kNoDefinition =
       R"({"Interval":"0s","Timeout":"0s","DeregisterCriticalServiceAfter":"0s","HTTP":"","Header":null,)"
       R"("Method":"","Body":"","TLSSkipVerify":false,"TCP":""})";
-  std::vector<const Check*> checks = ChecksOf(store, service);
-  std::erase_if(checks, [](const Check* check) { return check->id == kSerfHealth; });
-  Verdict verdict;
-  for (const Check* check : checks) {
-    const int code = check->status == kPassing ? 200 : check->status == kWarning ? 429 : 503;
-    if (code > verdict.code) verdict = {code, code == 429 ? kWarning : kCritical};
-    if (check->id == kNodeMaintenance || check->id.starts_with(kServiceMaintenance)) verdict = {503, "maintenance"};
-  }
-  ShowLocal(out.Object().Text("AggregatedStatus", verdict.status).Key("Service"), service);
+  ShowLocal(out.Object().Text("AggregatedStatus", verdict.status).Key("Service"), *instance.service);
   out.Array("Checks");
-  for (const Check* check : checks) {
+  instance.AnyCheck([&](const Check* check) {
+    if (check->id == kSerfHealth) return false;
     Check shown = *check;
     shown.type.clear();
-    ShowLocal(out, shown, kNoDefinition, NoTags::kNull);
-  }
+    ShowLocal(out, shown, instance.service, kNoDefinition, NoTags::kNull);
+    return out.full();
+  });
   out.End().End();
-  return verdict;
 }
 
-// Load balancers read the code.
-Status SayHealth(Call& call, const Verdict& verdict, Output& out) {
-  call.Header("X-Consul-Reason", verdict.status);
+// Load balancers read the code. `worst` is the verdict if there are no instances.
+Status SayHealth(Call& call, std::vector<Instance> instances, Verdict worst, bool as_array) {
+  HealthAggregator health;
+  for (const Instance& instance : instances) {
+    if (Verdict one = health.Of(instance); worst.code == 404 || one.code > worst.code) worst = std::move(one);
+  }
+  call.Header("X-Consul-Reason", worst.status);
   call.Header("X-Content-Type-Options", "nosniff");
-  return call.request.wants_text ? call.Send(verdict.code, "text/plain", verdict.status) : call.Json(out, verdict.code);
+  if (call.request.wants_text) return call.Send(worst.code, "text/plain", worst.status);
+  auto render = [instances = std::move(instances), as_array](Output& out) {
+    HealthAggregator each;
+    if (as_array) out.Array();
+    for (auto one = instances.begin(); one != instances.end() && !out.full(); ++one)
+      ShowHealth(out, *one, each.Of(*one));
+    return Status();
+  };
+  return call.RenderJson(std::move(render), Lane::kPlain, [code = worst.code](Call& same, Output& out) {
+    return same.Send(code, kJsonType, out.Take());
+  });
 }
 
 Status HealthById(Call& call) {
-  Output out;
   if (const Service* service = FindOwn<Service>(call, call.request.name)) {
     RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, service->name));
-    return SayHealth(call, ShowHealth(out, call.store(), *service), out);
+    return SayHealth(call, {InstanceOf(call.store(), *service)}, {}, false);
   }
   const std::string reason = "ServiceId " + call.request.name + " not found";
   call.Header("X-Consul-Reason", reason);
-  if (call.request.wants_text) return call.Json(out.Text({}, reason), 404);
+  if (call.request.wants_text) return call.Json(Output().Text({}, reason), 404);
   return call.Json(R"({"AggregatedStatus":"critical","Service":null,"Checks":null})", 404);
 }
 
 Status HealthByName(Call& call) {
   const std::string& name = call.request.name;
   RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, name));
-  Verdict worst{404, "ServiceName " + name + " Not Found"};
-  Output out;
-  out.Array();
+  std::vector<Instance> instances;
   for (const Service& service : call.store().Linked<Service>(By::kNode, Lower(call.node()))) {
     if (service.name != name) continue;
-    const Verdict one = ShowHealth(out, call.store(), service);
-    if (worst.code == 404 || one.code > worst.code) worst = one;
+    instances.push_back(InstanceOf(call.store(), service, instances.empty() ? nullptr : &instances.back()));
   }
-  return SayHealth(call, worst, out);
+  return SayHealth(call, std::move(instances), {404, "ServiceName " + name + " Not Found"}, true);
 }
 
 }  // namespace

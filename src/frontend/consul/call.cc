@@ -3,12 +3,21 @@
 #include <algorithm>
 
 #include "base/bug.h"
+#include "coord/consul/check_tags.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::uint64_t kCommandBytesMax = kBodyBytesMax + (64 << 10);
 constexpr std::uint64_t kJitterShare = 16;  // clients allow for it
+constexpr std::size_t kSmallBodyBytesMax = 16 << 10;
+constexpr std::size_t kLoopBudget = 2 << 20;  // a few milliseconds of rendering
+// Members that do not know kLinkedTagsLevel need up to 32 times as much memory to apply it.
+constexpr std::uint64_t kCopiedTagBytesPerCommandMax = 4 << 20;
+
+Status AnswerTooLarge() {
+  return Error("quorate: the answer has more than 256 MiB: ask with ?limit= or ?filter=");
+}
 
 int HttpStatusOf(StatusCode code) {
   switch (code) {
@@ -36,6 +45,7 @@ int HttpStatusOf(StatusCode code) {
 }  // namespace
 
 Call::~Call() {
+  if (cancelled_ != nullptr) *cancelled_ = true;
   api.waits().Remove(this);
   if (timer_ != 0) api.group().executor.Cancel(timer_);
 }
@@ -87,7 +97,21 @@ bool Call::Confirms() {
   return !confirmed_ && RunConfirmed().ok();
 }
 
+// Whether the cost of the handler is known to be low, whatever the state holds.
+bool Call::IsSmall() const {
+  if (request.body.size() > kSmallBodyBytesMax) return false;
+  if (route_.method != "GET") return route_.path != "/v1/txn";
+  return route_.path == "/v1/kv/" && !request.Has("keys") && !request.Has("recurse");
+}
+
 Status Call::Run() {
+  api.pacer(IsSmall()).Run([weak = weak_from_this()] {
+    if (const auto call = weak.lock()) call->Finish(call->RunHandler());
+  });
+  return {};
+}
+
+Status Call::RunHandler() {
   headers_.clear();
   if (!route_.Is(Route::kOpen)) {
     auto found = api.authority().RightsOf(store(), request.token);
@@ -126,6 +150,7 @@ bool Call::Blocks(Index index, const Texts& topics, bool as_prefixes) {
 bool Call::Awaits(const Texts& topics, bool as_prefixes) {
   if (over_) return false;
   api.waits().Add(this, topics, as_prefixes);
+  rights_.reset();  // They can be large, and the next run of the handler looks them up again.
   if (timer_ != 0) return true;
   timer_ =
       api.group().executor.After(request.wait_ns + api.group().random.Below(request.wait_ns / kJitterShare), [this] {
@@ -136,10 +161,20 @@ bool Call::Awaits(const Texts& topics, bool as_prefixes) {
 }
 
 void Call::OnWoken() {
-  Finish(api.cut_off() && !MayBeStale() ? Error("No cluster leader") : Run());
+  Finish(api.cut_off() && !MayBeStale() ? Error("No cluster leader") : RunHandler());
 }
 
 // ---- writing
+
+bool Call::ReserveAnswer(std::uint64_t bytes) {
+  if (bytes <= net::kLargeAnswerBytes) return true;
+  if (!HasRoom()) {
+    exchange_.WhenRoom(net::AnswerSize::kLarge, [again = Later(&Call::Run)] { again({}); });
+    return false;
+  }
+  exchange_.Reserve(bytes);
+  return reserved_ = true;
+}
 
 Status Call::Propose(const Operations& operations, Then then) {
   std::vector<Revision> fences;
@@ -148,6 +183,12 @@ Status Call::Propose(const Operations& operations, Then then) {
     if (!token.ok() || *token == 0 || *token > INT64_MAX)
       return BadRequest("quorate: ?fence= takes the token of a lock");
     fences.push_back(static_cast<Revision>(*token));
+  }
+  if (api.group().feed.feature_level() < kLinkedTagsLevel &&
+      CopiedTagBytes(store(), operations) > kCopiedTagBytesPerCommandMax) {
+    return Status::OutOfRange(
+        "quorate: until the cluster's upgrade is complete, the checks of one request copy at most 4 MiB of tags: see "
+        "`quorate upgrade`");
   }
   coord::ChangeConsul change = CommandOf(operations);
   if (change.operations.size() > kCommandBytesMax)
@@ -194,17 +235,72 @@ void Call::IndexHeaders(Index index) {
 }
 
 Status Call::Json(std::string json, int status) {
-  return Send(status, "application/json", request.Has("pretty") ? Indented(json) : std::move(json));
+  return request.Has("pretty") ? Json(Output().Raw({}, json), status) : Send(status, kJsonType, std::move(json));
 }
 
 Status Call::Json(Output& out, int status) {
-  if (out.full()) return Error("quorate: the answer has more than 256 MiB: ask with ?limit= or ?filter=");
-  return Json(out.Take(), status);
+  if (request.Has("pretty")) out.Indent();
+  return out.full() ? AnswerTooLarge() : Send(status, kJsonType, out.Take());
+}
+
+Status Call::RenderJson(Renderer render, Lane lane, Rendered then) {
+  if (!request.Has("pretty")) return Render(std::move(render), lane, std::move(then));
+  const auto indented = [render = std::make_shared<Renderer>(std::move(render))](Output& out) {
+    RETURN_IF_ERROR((*render)(out));
+    out.Indent();
+    return Status();
+  };
+  return Render(indented, lane, std::move(then));
+}
+
+Status Call::Render(Renderer render, Lane lane, Rendered then) {
+  if (!std::exchange(has_turn_, false)) {
+    Output out(kLoopBudget);
+    RETURN_IF_ERROR(render(out));
+    if (!out.full()) return then(*this, out);
+    if (!api.long_reads().IsIdle(lane) || !HasRoom()) {
+      if (!wrote_) {
+        AwaitTurn(lane, &Call::RunHandler);
+      } else {  // The write must not be repeated. The renderer owns its outcome, and points to no record.
+        AwaitTurn(lane, [render = std::make_shared<Renderer>(std::move(render)), lane, then](Call& same) {
+          return same.Render(std::move(*render), lane, then);
+        });
+      }
+      return {};
+    }
+  }
+  cancelled_ = std::make_shared<std::atomic<bool>>(false);
+  api.long_reads().Start(lane, std::move(render), cancelled_,
+                         [weak = weak_from_this(), then = std::move(then)](const Status& status, Output& out) {
+                           const auto call = weak.lock();
+                           if (call == nullptr) return;
+                           call->room_checked_ = true;
+                           call->Finish(!status.ok() ? status : out.full() ? AnswerTooLarge() : then(*call, out));
+                           call->room_checked_ = false;
+                         });
+  return {};
+}
+
+// While the port holds too many unsent answers, a call gives up its turn and queues again when there is space.
+void Call::AwaitTurn(Lane lane, std::function<Status(Call&)> resume) {
+  api.long_reads().Await(lane, [weak = weak_from_this(), lane, resume = std::move(resume)] {
+    const auto call = weak.lock();
+    if (call == nullptr) return;
+    if (!call->HasRoom()) {
+      return call->exchange_.WhenRoom(net::AnswerSize::kLarge, [weak, lane, resume] {
+        if (const auto same = weak.lock()) same->AwaitTurn(lane, resume);
+      });
+    }
+    call->has_turn_ = true;
+    call->Finish(resume(*call));
+    call->has_turn_ = false;
+  });
 }
 
 // A large answer for which there is no room is not kept, but made again when there is.
 Status Call::Send(int status, const char* type, std::string body) {
-  if (!wrote_ && body.size() > net::kLargeAnswerBytes && !exchange_.HasRoom(net::AnswerSize::kLarge)) {
+  if (!wrote_ && !room_checked_ && body.size() > net::kLargeAnswerBytes &&
+      !exchange_.HasRoom(net::AnswerSize::kLarge)) {
     exchange_.WhenRoom(net::AnswerSize::kLarge, [again = Later(&Call::Run)] { again({}); });
   } else {
     exchange_.Respond({status, type, std::move(body), std::exchange(headers_, {})});

@@ -4,9 +4,12 @@
 // handler can end with it.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "coord/consul/indexes.h"
 #include "frontend/consul/api.h"
@@ -17,9 +20,12 @@
 
 namespace quorate::frontend::consul {
 
+inline constexpr char kJsonType[] = "application/json";
+
 class Call final : public std::enable_shared_from_this<Call>, private Waits::Waiter {
  public:
   using Then = std::function<Status(Call&, const Outcome&)>;
+  using Rendered = std::function<Status(Call&, Output&)>;
 
   Call(Api& of, const Route& route, net::HttpExchange& exchange) : api(of), route_(route), exchange_(exchange) {}
   ~Call() override;
@@ -28,6 +34,7 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   const Store& store() const { return api.group().store(); }
   const Options& options() const { return api.options(); }
   const Rights& rights() const { return *rights_; }
+  const std::shared_ptr<const Rights>& shared_rights() const { return rights_; }                    // for a renderer
   const std::string& node() const { return request.node.empty() ? options().node : request.node; }  // the agent's
   std::string peer() const { return exchange_.peer(); }
   Status Need(Level level, Resource resource, std::string_view name = {}) const;
@@ -40,6 +47,9 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   bool Awaits(const Texts& topics, bool as_prefixes = false);  // their next change, unless the time is over
   bool Confirms();  // of a blind route that finds that it reads: the same, for a barrier
 
+  // Reserves space among the port's unsent answers for the outcome of a write, which cannot be dropped and built again.
+  // Returns false if there is none: the handler returns, and runs again when there is.
+  bool ReserveAnswer(std::uint64_t bytes);
   Status Propose(const Operations& operations, Then then);
   Status Write(const Operations& operations, Then then);  // a failure is the answer
   static Status SayTrue(Call& call, const Outcome&) { return call.Json("true"); }
@@ -54,6 +64,22 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   Status Json(Output& out, int status = 200);
   Status Send(int status, const char* type = "", std::string body = {});
 
+  // Runs `render`, in the background if it is expensive (long_reads.h), and passes its output to `then`. Unless the
+  // call has written, the handler may instead run again from its beginning.
+  Status Render(Renderer render, Lane lane, Rendered then);
+  // Like Render, for JSON. It applies ?pretty, and by default answers with status 200.
+  Status RenderJson(Renderer render, Lane lane = Lane::kPlain, Rendered then = SendJson);
+  static Status SendJson(Call& call, Output& out) { return call.Send(200, kJsonType, out.Take()); }
+  // Answers with an array, for which `show(out, item)` writes each item. `show` is subject to the rules of a Renderer.
+  template <class Item, class Shower>
+  Status RenderArray(std::vector<Item> items, Shower show) {
+    return RenderJson([items = std::move(items), show = std::move(show)](Output& out) {
+      out.Array();
+      for (auto item = items.begin(); item != items.end() && !out.full(); ++item) show(out, *item);
+      return Status();
+    });
+  }
+
   Api& api;
   Request request;
 
@@ -62,8 +88,12 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   Status Vet() const;
   bool MayBeStale() const;
   Status Admit();
+  bool IsSmall() const;
   Status Run();
+  Status RunHandler();
   Status RunConfirmed();
+  bool HasRoom() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
+  void AwaitTurn(Lane lane, std::function<Status(Call&)> resume);
   void Finish(const Status& status);
 
   const Route& route_;
@@ -71,6 +101,9 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   std::shared_ptr<const Rights> rights_;
   net::HttpHeaders headers_;
   env::TimerId timer_ = 0;
+  std::shared_ptr<std::atomic<bool>> cancelled_;  // of its renderer in the background
+  bool has_turn_ = false, reserved_ = false;
+  bool room_checked_ = false;  // before the answer was built in the background
   bool cache_hit_ = false, confirmed_ = false, over_ = false, wrote_ = false;
 };
 

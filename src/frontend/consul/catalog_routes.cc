@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "coord/consul/check_tags.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/filter.h"
 #include "frontend/consul/nearness.h"
@@ -123,20 +124,29 @@ Texts WithNodesIfAsked(const Request& request, std::string topic) {
 
 // Every list is one of instances, of which a part is shown: so all take ?node-meta=, ?filter= and ?near= alike.
 using Shower = void (*)(Output&, const Instance&);
+void ShowWithChecks(Output& out, const Instance& item) {
+  Show(out, item);
+}
+
+// `gather` returns only what the token may see.
 Status AnswerList(Call& call, const Texts& topics, Shower show, const std::function<std::vector<Instance>()>& gather) {
   const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), show);
   if (!filter.ok() || call.Blocks(topics)) return filter.status();
   const Pairs meta = WantedMeta(call.request);
-  std::vector<Instance> items = IsOfPeer(call.request) ? std::vector<Instance>() : gather();
-  std::erase_if(items, [&](const Instance& item) {
-    return item.node == nullptr || !HasAll(item.node->meta, meta) || !filter->Passes(item, show);
-  });
+  std::vector<Instance> items;
+  if (!IsOfPeer(call.request) && call.rights().ReadsAny(Resource::kNode)) items = gather();
+  std::erase_if(items, [&](const Instance& item) { return item.node == nullptr || !HasAll(item.node->meta, meta); });
   const std::string& near = call.request["near"];
   SortByNearness(call.store(), near == "_agent" ? call.node() : near, &items);
-  Output out;
-  out.Array();
-  for (const Instance& item : items) show(out, item);
-  return call.Json(out);
+  auto render = [items = std::move(items), filter = *filter, show](Output& out) {
+    RETURN_IF_ERROR(filter.Prepare(out));
+    out.Array();
+    for (auto item = items.begin(); item != items.end() && !out.full(); ++item) {
+      if (show == ShowWithChecks ? filter.Passes(*item, out) : filter.Passes(*item, show, out)) show(out, *item);
+    }
+    return Status();
+  };
+  return call.RenderJson(std::move(render), filter->lane());
 }
 
 Status ListNodes(Call& call) {
@@ -152,13 +162,13 @@ Status ListNodes(Call& call) {
 
 Status ListInstances(Call& call, Shower show, bool only_passing) {
   return AnswerList(call, {TopicOf(About::kService, call.request.name)}, show, [&] {
-    const Texts tags = call.request.All("tag");
+    if (!call.rights().SeesAnyInstance()) return std::vector<Instance>();
+    TagMatcher tags;
+    for (const std::string& tag : call.request.All("tag")) tags.Require(tag);
+    CheckMatcher failing([](const Check* check) { return check->status != kPassing; });
     std::vector<Instance> items = InstancesOf(call.store(), call.request.name);
     std::erase_if(items, [&](const Instance& item) {
-      const auto lacks = [&item](const std::string& tag) { return !HasTag(*item.service, tag); };
-      const auto fails = [](const Check* check) { return check->status != kPassing; };
-      return !call.rights().Sees(item) || std::ranges::any_of(tags, lacks) ||
-             (only_passing && std::ranges::any_of(item.checks, fails));
+      return !call.rights().Sees(item) || !tags.Matches(*item.service) || (only_passing && failing.Matches(item));
     });
     return items;
   });
@@ -167,17 +177,16 @@ Status ListInstances(Call& call, Shower show, bool only_passing) {
 Status ListHealthOfService(Call& call) {
   const std::string& text = call.request["passing"];
   const Result<bool> passing = text.empty() ? call.request.Has("passing") : ParseSwitch(text);
-  const Shower show = [](Output& out, const Instance& item) { Show(out, item); };
-  return passing.ok() ? ListInstances(call, show, *passing) : BadRequest("Invalid value for ?passing");
+  return passing.ok() ? ListInstances(call, ShowWithChecks, *passing) : BadRequest("Invalid value for ?passing");
 }
 
 Status ListChecks(Call& call, const Texts& topics, Store::Range<Check> checks, std::string_view status = "any") {
-  const Shower show = [](Output& out, const Instance& item) { Show(out, *item.checks[0]); };
+  const Shower show = [](Output& out, const Instance& item) { Show(out, *item.checks[0], item.service); };
   return AnswerList(call, topics, show, [&] {
     std::vector<Instance> items;
     for (const Check& check : checks) {
       if ((status == "any" || status == check.status) && call.rights().Sees(check))
-        items.push_back({call.store().Find<Node>(Lower(check.node)), nullptr, {&check}});
+        items.push_back({call.store().Find<Node>(Lower(check.node)), LinkedService(call.store(), check), {&check}});
     }
     return items;
   });
@@ -197,20 +206,29 @@ Status ListChecksInState(Call& call) {
 Status ListServiceNames(Call& call) {
   const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), ShowFlat);
   if (!filter.ok() || call.Blocks(WithNodesIfAsked(call.request, TopicOf(About::kServices)))) return filter.status();
-  if (IsOfPeer(call.request)) return call.Json("{}");
+  if (IsOfPeer(call.request) || !call.rights().ReadsAny(Resource::kService)) return call.Json("{}");
   const Pairs meta = WantedMeta(call.request);
-  std::map<std::string_view, std::set<std::string_view>> tags_by_name;
+  std::vector<std::pair<const Node*, const Service*>> items;
   for (const Service& service : call.store().All<Service>()) {
-    const Instance one{call.store().Find<Node>(Lower(service.node)), &service, {}};
-    if (one.node == nullptr || !HasAll(one.node->meta, meta) || !filter->Passes(one, ShowFlat)) continue;
-    tags_by_name[service.name].insert(service.tags.begin(), service.tags.end());
+    if (!call.rights().Reads(Resource::kService, service.name)) continue;
+    const Node* node = call.store().Find<Node>(Lower(service.node));
+    if (node != nullptr && HasAll(node->meta, meta)) items.emplace_back(node, &service);
   }
-  Output out;
-  out.Object();
-  for (const auto& [name, tags] : tags_by_name) {
-    if (call.rights().Reads(Resource::kService, name)) out.Key(name).List({}, Texts(tags.begin(), tags.end()));
-  }
-  return call.Json(out);
+  auto render = [items = std::move(items), filter = *filter](Output& out) {
+    constexpr std::uint64_t kWorkPerTagByte = 4;
+    RETURN_IF_ERROR(filter.Prepare(out));
+    std::map<std::string_view, std::set<std::string_view>> tags_by_name;
+    for (const auto& [node, service] : items) {
+      if (!out.Spend(service->name.size() + kWorkPerTagByte * service->tags.bytes())) return Status();
+      if (!filter.Passes(Instance{node, service}, ShowFlat, out)) continue;
+      std::set<std::string_view>& tags = tags_by_name[service->name];
+      for (const std::string_view tag : service->tags) tags.insert(tag);
+    }
+    out.Object();
+    for (const auto& [name, tags] : tags_by_name) out.Key(name).List({}, Texts(tags.begin(), tags.end()));
+    return Status();
+  };
+  return call.RenderJson(std::move(render), filter->lane());
 }
 
 Status ShowNodeWithServices(Call& call, bool as_list) {
@@ -224,16 +242,22 @@ Status ShowNodeWithServices(Call& call, bool as_list) {
   if (!filter.ok() || call.Blocks(topics)) return filter.status();
   if (node == nullptr || IsOfPeer(call.request) || !call.rights().Reads(Resource::kNode, node->name))
     return call.Json(as_list ? R"({"Node":null,"Services":null})" : "null");
-  Output out;
-  Show(out.Object().Key("Node"), *node);
-  const auto services = call.store().Linked<Service>(By::kNode, KeyOf(*node));
-  if (as_list && services.empty() && call.request["filter"].empty()) return call.Json(out.Raw("Services", "null"));
-  as_list ? out.Array("Services") : out.Object("Services");
-  for (const Service& service : services) {
-    if (call.rights().Reads(Resource::kService, service.name) && filter->Passes(service, show))
-      Show(as_list ? out : out.Key(service.id), service);
+  const auto all = call.store().Linked<Service>(By::kNode, KeyOf(*node));
+  const bool as_null = as_list && all.empty() && call.request["filter"].empty();
+  std::vector<const Service*> services;
+  for (const Service& service : all) {
+    if (call.rights().Reads(Resource::kService, service.name)) services.push_back(&service);
   }
-  return call.Json(out);
+  auto render = [node, services = std::move(services), filter = *filter, show, as_list, as_null](Output& out) {
+    RETURN_IF_ERROR(filter.Prepare(out));
+    Show(out.Object().Key("Node"), *node);
+    as_null ? out.Raw("Services", "null") : as_list ? out.Array("Services") : out.Object("Services");
+    for (const Service* service : services) {
+      if (!out.full() && filter.Passes(*service, show, out)) Show(as_list ? out : out.Key(service->id), *service);
+    }
+    return Status();
+  };
+  return call.RenderJson(std::move(render), filter->lane());
 }
 
 Status ListDatacenters(Call& call) {

@@ -33,13 +33,13 @@ Status ListPeers(Call& call) {
 // ---- the agent
 
 // One of the cluster, or with no id a host of `quorate agent`.
-void ShowMember(Output& out, const Call& call, const Member& member, const std::string& suffix = {}) {
-  const Node* node = call.store().Find<Node>(Lower(member.name));
+void ShowMember(Output& out, const Member& member, const Node* node, const std::string& datacenter,
+                const std::string& suffix = {}) {
   out.Object()
       .Text("Name", member.name + suffix)
       .Text("Addr", node == nullptr ? member.host : node->address)
       .Number("Port", member.port);
-  out.Object("Tags").Text("build", std::string(kConsulVersion) + ":quorate").Text("dc", call.options().datacenter);
+  out.Object("Tags").Text("build", std::string(kConsulVersion) + ":quorate").Text("dc", datacenter);
   out.Text("id", node == nullptr ? NodeIdOf(member.name) : node->id).Text("port", std::to_string(member.port));
   out.Text("role", member.id ? "consul" : "node").Text("segment", "").Text("vsn", "2").End();
   out.Number("Status", member.alive ? kSerfAlive : kSerfFailed);
@@ -59,13 +59,16 @@ std::vector<Member> MembersAndAgents(const Call& call) {
 
 Status ListMembers(Call& call) {
   const bool wan = !call.request["wan"].empty();
-  Output out;
-  out.Array();
-  for (const Member& member : wan ? call.api.group().members() : MembersAndAgents(call)) {
-    if (call.rights().Reads(Resource::kNode, member.name))
-      ShowMember(out, call, member, wan ? "." + call.options().datacenter : "");
+  if (!call.rights().ReadsAny(Resource::kNode)) return call.Json("[]");
+  std::vector<std::pair<Member, const Node*>> items;
+  for (Member& member : wan ? call.api.group().members() : MembersAndAgents(call)) {
+    const Node* node = call.store().Find<Node>(Lower(member.name));
+    if (call.rights().Reads(Resource::kNode, member.name)) items.emplace_back(std::move(member), node);
   }
-  return call.Json(out);
+  return call.RenderArray(std::move(items),
+                          [wan, datacenter = call.options().datacenter](Output& out, const auto& item) {
+                            ShowMember(out, item.first, item.second, datacenter, wan ? "." + datacenter : "");
+                          });
 }
 
 void ShowStats(Output& out, const Call& call, const Member& self) {
@@ -110,7 +113,7 @@ Status ShowSelf(Call& call) {
       .Text("PrimaryDatacenter", options.datacenter)
       .Text("SessionTTLMin", DurationText(options.session_ttl_min_ns))
       .End();
-  ShowMember(out.Raw("Coord", kNowhere).Key("Member"), call, self);
+  ShowMember(out.Raw("Coord", kNowhere).Key("Member"), self, known, options.datacenter);
   ShowStats(out, call, self);
   return call.Json(out.Map("Meta", node.meta, "{}"));
 }

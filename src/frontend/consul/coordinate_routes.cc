@@ -35,18 +35,19 @@ Status UpdateCoordinate(Call& call) {
 Status ListCoordinates(Call& call) {
   if (call.Blocks(About::kNotes)) return {};
   const std::string asked = Lower(call.request.name);
-  bool found = asked.empty();
-  Output out;
-  out.Array();
+  if (!call.rights().ReadsAny(Resource::kNode)) return asked.empty() ? call.Json("[]") : call.Send(404);
+  std::vector<std::pair<std::string_view, const Note*>> items;
   for (const Note& note : call.store().All<Note>(kCoordinateNote + asked)) {
-    const std::string node = note.id.substr(std::string_view(kCoordinateNote).size());
-    Input coordinate(note.text);  // a restore brings any text
-    if ((!asked.empty() && Lower(node) != asked) || !coordinate.root() || !call.rights().Reads(Resource::kNode, node))
-      continue;
-    out.Object().Text("Node", node).Text("Segment", "").Raw("Coord", coordinate.root().raw()).End();
-    found = true;
+    const std::string_view node = std::string_view(note.id).substr(std::string_view(kCoordinateNote).size());
+    if (!asked.empty() && (Lower(node) != asked || !Input(note.text).root())) break;
+    if (call.rights().Reads(Resource::kNode, node)) items.emplace_back(node, &note);
   }
-  return found ? call.Json(out) : call.Send(404);
+  if (items.empty() && !asked.empty()) return call.Send(404);
+  return call.RenderArray(std::move(items), [](Output& out, const auto& item) {
+    Input coordinate(item.second->text);  // a restore brings any text
+    if (coordinate.root())
+      out.Object().Text("Node", item.first).Text("Segment", "").Raw("Coord", coordinate.root().raw()).End();
+  });
 }
 
 Status ListAreas(Call& call) {

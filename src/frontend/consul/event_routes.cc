@@ -28,13 +28,13 @@ Status FireEvent(Call& call) {
                     request["tag"]};
   if (!event.tag_filter.empty() && event.service_filter.empty())
     return Error("Cannot provide tag filter without service filter");
+  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kEvent, event.name));
+  if (Pack(event).bytes.size() > kEventBytesMax)
+    return Error("user event exceeds configured limit of 512 bytes before encoding");
   for (const char* filter : {"node", "service", "tag"}) {
     const std::string fault = Pattern(request[filter]).fault();
     if (!fault.empty()) return Error(std::string("Invalid ") + filter + " filter: " + fault);
   }
-  RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kEvent, event.name));
-  if (Pack(event).bytes.size() > kEventBytesMax)
-    return Error("user event exceeds configured limit of 512 bytes before encoding");
   return call.Write({Op(Verb::kSet, event)}, [event](Call& same, const Outcome&) {
     Output out;
     ShowEvent(out, event);
@@ -42,13 +42,22 @@ Status FireEvent(Call& call) {
   });
 }
 
-bool IsForThisNode(const Call& call, const Event& event) {
-  if (!event.node_filter.empty() && !Pattern(event.node_filter).Finds(call.node())) return false;
+// For a Renderer: it reports its work to `out`, and its result means nothing once `out` is full.
+bool IsForNode(const Event& event, const std::string& node, const std::vector<const Service*>& services, Output& out) {
+  if (event.node_filter.empty() && event.service_filter.empty()) return true;
+  if (!out.Spend(Pattern::CostOfCompiling(event.node_filter + event.service_filter + event.tag_filter))) return false;
+  const auto finds = [&out](const Pattern& pattern, std::string_view text) {
+    return !out.Spend(pattern.CostOf(text)) || pattern.Finds(text);
+  };
+  if (!event.node_filter.empty() && !finds(Pattern(event.node_filter), node)) return false;
   if (event.service_filter.empty()) return true;
   const Pattern id(event.service_filter), tag(event.tag_filter);
-  for (const Service& service : call.store().Linked<Service>(By::kNode, Lower(call.node()))) {
-    const auto fits = [&tag](const std::string& has) { return tag.Finds(has); };
-    if (id.Finds(service.id) && (event.tag_filter.empty() || std::ranges::any_of(service.tags, fits))) return true;
+  for (const Service* service : services) {
+    if (!finds(id, service->id)) continue;
+    if (event.tag_filter.empty()) return true;
+    for (const std::string_view has : service->tags) {
+      if (finds(tag, has)) return true;
+    }
   }
   return false;
 }
@@ -65,19 +74,38 @@ Index IndexOfEvent(std::string id) {
 
 Status ListEvents(Call& call) {
   const std::string& name = call.request["name"];
-  Index index = 1;
-  Output out;
-  out.Array();
+  std::vector<const Event*> events;
   for (const Event& event : call.store().All<Event>()) {
-    if ((!name.empty() && event.name != name) || !call.rights().Reads(Resource::kEvent, event.name) ||
-        !IsForThisNode(call, event))
-      continue;
-    ShowEvent(out, event);
-    index = IndexOfEvent(event.id);
+    if ((name.empty() || event.name == name) && call.rights().Reads(Resource::kEvent, event.name))
+      events.push_back(&event);
   }
-  if (index == call.request.index && call.Awaits({TopicOf(About::kEvents)})) return {};
-  call.Header("X-Consul-Index", std::to_string(index));
-  return call.Json(out);
+  std::vector<const Service*> services;
+  if (std::ranges::any_of(events, [](const Event* event) { return !event->service_filter.empty(); })) {
+    for (const Service& service : call.store().Linked<Service>(By::kNode, Lower(call.node())))
+      services.push_back(&service);
+  }
+  const auto index = std::make_shared<Index>();
+  auto render = [events = std::move(events), services = std::move(services), node = call.node(), index](Output& out) {
+    *index = 1;
+    out.Array();
+    for (const Event* event : events) {
+      if (!IsForNode(*event, node, services, out)) continue;
+      ShowEvent(out, *event);
+      *index = IndexOfEvent(event->id);
+    }
+    return Status();
+  };
+  const std::string topic = TopicOf(About::kEvents);
+  auto answer = [index, topic, listed_at = IndexOf(call.store(), topic)](Call& same, Output& out) {
+    if (*index == same.request.index) {
+      // An event may have been fired while the list was built in the background.
+      if (IndexOf(same.store(), topic) != listed_at) return ListEvents(same);
+      if (same.Awaits({topic})) return Status();
+    }
+    same.Header("X-Consul-Index", std::to_string(*index));
+    return Call::SendJson(same, out);
+  };
+  return call.RenderJson(std::move(render), Lane::kPatterns, std::move(answer));
 }
 
 }  // namespace

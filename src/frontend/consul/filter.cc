@@ -8,6 +8,7 @@
 #include "frontend/consul/cursor.h"
 #include "frontend/consul/input.h"
 #include "frontend/consul/pattern.h"
+#include "frontend/consul/show.h"
 #include "frontend/consul/texts.h"
 
 namespace quorate::frontend::consul {
@@ -28,6 +29,8 @@ namespace {
 using Is = Expression::Is;
 constexpr int kFilterDepthMax = 32;
 constexpr int kComparisonsMax = 256;
+constexpr std::size_t kEagerPatternBytesMax = 256;  // compiled while parsing, on the event loop
+constexpr char kFilterFault[] = "Failed to create boolean expression evaluator: ";
 
 std::string Dotted(std::span<const std::string> selector) {
   std::string text;
@@ -45,10 +48,23 @@ bool Compares(const Expression& one, Value with) {
     case Is::kMatch:
       return one.pattern->Finds(with.Text());
     default:
-      if (text) return with.Text().find(one.value) != std::string::npos;
+      if (text) return FindText(with.Text(), one.value) != std::string::npos;
       return with.kind() == json::Kind::kArray ? std::ranges::count(with.List(), one.value) != 0
                                                : with.Member(one.value).has_value();
   }
+}
+
+// Returns what is wrong with the pattern, or an empty string.
+std::string CompilePattern(Expression* one) {
+  const std::string fault = one->pattern.emplace(one->value).fault();
+  return fault.empty() ? fault : "Failed to compile regular expression " + json::Quoted(one->value) + ": " + fault;
+}
+
+Status CompileDeferredPatterns(Expression* one, Output& out) {
+  for (Expression& part : one->parts) RETURN_IF_ERROR(CompileDeferredPatterns(&part, out));
+  if (one->is != Is::kMatch || one->pattern || !out.Spend(Pattern::CostOfCompiling(one->value))) return {};
+  const std::string fault = CompilePattern(one);
+  return fault.empty() ? Status() : Error(kFilterFault + fault);
 }
 
 class FilterParser {
@@ -65,6 +81,7 @@ class FilterParser {
     } while (in_.TakeWord("or"));
     return any;
   }
+  std::size_t pattern_bytes() const { return pattern_bytes_; }
 
  private:
   Expression Operand(int depth) {
@@ -137,9 +154,10 @@ class FilterParser {
     if (!text && !many && !Coerce(at.kind(), &one->value))
       return in_.Fail("Failed to coerce value " + json::Quoted(one->value) + of);
     one->holds_unshown = one->is == Is::kEmpty || (one->is == Is::kEqual && of_field && Compares(*one, at));
-    if (one->is == Is::kMatch && !one->pattern.emplace(one->value).fault().empty()) {
-      in_.Fail("Failed to compile regular expression " + json::Quoted(one->value) + ": " + one->pattern->fault());
-    }
+    if (one->is != Is::kMatch) return;
+    pattern_bytes_ += one->value.size() + 1;
+    if (pattern_bytes_ > kEagerPatternBytesMax) return;
+    if (std::string fault = CompilePattern(one); !fault.empty()) in_.Fail(std::move(fault));
   }
 
   static bool Coerce(json::Kind kind, std::string* value) {
@@ -152,20 +170,37 @@ class FilterParser {
   Cursor& in_;
   Value specimen_;
   int operands_ = 0;
+  std::size_t pattern_bytes_ = 0;
 };
 
 // Of a list on the way, any item will do.
-bool HoldsBelow(const Expression& one, Value at, std::size_t depth) {
-  if (depth == one.selector.size()) return Compares(one, at) != one.negated;
+bool HoldsBelow(const Expression& one, Value at, std::size_t depth, Output& out) {
+  if (depth == one.selector.size()) {
+    if (one.is == Is::kMatch && !out.Spend(one.pattern->CostOf(at.raw()))) return false;
+    return Compares(one, at) != one.negated;
+  }
   if (at.kind() == json::Kind::kArray)
-    return std::ranges::any_of(at.Items(), [&](Value item) { return HoldsBelow(one, item, depth); });
-  if (const std::optional<Value> inner = at.Member(one.selector[depth])) return HoldsBelow(one, *inner, depth + 1);
+    return std::ranges::any_of(at.Items(), [&](Value item) { return HoldsBelow(one, item, depth, out); });
+  if (const std::optional<Value> inner = at.Member(one.selector[depth])) return HoldsBelow(one, *inner, depth + 1, out);
   return one.holds_unshown != one.negated;
 }
 
-bool HoldsFor(const Expression& one, Value item) {
-  if (one.is < Is::kAll) return HoldsBelow(one, item, 0);
-  const auto holds = [item](const Expression& part) { return HoldsFor(part, item); };
+bool HoldsForAnyCheck(const Expression& one, const Instance& instance, Output& out) {
+  return instance.AnyCheck([&](const Check* check) {
+    Output shown;
+    Show(shown, *check, instance.service);
+    const std::string json = shown.Take();
+    return !out.Spend(json.size()) || HoldsBelow(one, Input(json).root(), 1, out);
+  });
+}
+
+bool HoldsFor(const Expression& one, Value item, const Instance* with_checks, Output& out) {
+  if (one.is < Is::kAll) {
+    if (!out.Spend(item.raw().size())) return false;
+    const bool of_check = with_checks != nullptr && one.selector.size() > 1 && one.selector[0] == "Checks";
+    return of_check ? HoldsForAnyCheck(one, *with_checks, out) : HoldsBelow(one, item, 0, out);
+  }
+  const auto holds = [&](const Expression& part) { return HoldsFor(part, item, with_checks, out); };
   return (one.is == Is::kAll ? std::ranges::all_of(one.parts, holds) : std::ranges::any_of(one.parts, holds)) !=
          one.negated;
 }
@@ -175,15 +210,34 @@ bool HoldsFor(const Expression& one, Value item) {
 Result<Filter> Filter::Parse(std::string_view text, std::string_view specimen) {
   Cursor in(text);
   Input shape(specimen);
+  FilterParser parser(in, shape.root());
   Filter filter;
-  filter.root_ = std::make_shared<const Expression>(FilterParser(in, shape.root()).Alternatives(0));
+  filter.root_ = std::make_shared<Expression>(parser.Alternatives(0));
   if (!in.AtEnd()) in.Miss("and, or, or the end");
-  if (!in.fault().empty()) return Error("Failed to create boolean expression evaluator: " + in.fault());
+  if (!in.fault().empty()) return Error(kFilterFault + in.fault());
+  if (parser.pattern_bytes() != 0)
+    filter.patterns_ = parser.pattern_bytes() > kEagerPatternBytesMax ? Patterns::kDeferred : Patterns::kCompiled;
   return filter;
 }
 
-bool Filter::Holds(std::string_view json) const {
-  return HoldsFor(*root_, Input(json).root());
+Status Filter::Prepare(Output& out) const {
+  return patterns_ == Patterns::kDeferred ? CompileDeferredPatterns(root_.get(), out) : Status();
+}
+
+bool Filter::Passes(const Instance& instance, Output& out) const {
+  if (root_ == nullptr) return true;
+  if (out.full()) return false;
+  // One check is enough for comparisons with the list as a whole, such as "Checks is empty".
+  Instance sample{instance.node, instance.service};
+  instance.AnyCheck([&sample](const Check* check) {
+    sample.checks.push_back(check);
+    return true;
+  });
+  return Holds(Shown(sample, [](Output& shown, const Instance& one) { Show(shown, one); }), &instance, out);
+}
+
+bool Filter::Holds(std::string_view json, const Instance* with_checks, Output& out) const {
+  return HoldsFor(*root_, Input(json).root(), with_checks, out);
 }
 
 }  // namespace quorate::frontend::consul

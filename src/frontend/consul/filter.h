@@ -9,6 +9,8 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "coord/consul/instances.h"
+#include "frontend/consul/group.h"
 #include "frontend/consul/output.h"
 
 namespace quorate::frontend::consul {
@@ -22,10 +24,20 @@ class Filter {
   static Result<Filter> Of(std::string_view text, const Item& specimen, Shower show) {
     return text.empty() ? Filter() : Parse(text, Shown(specimen, show));
   }
+  Lane lane() const { return patterns_ == Patterns::kNone ? Lane::kPlain : Lane::kPatterns; }
+
+  // The following methods are for a Renderer (long_reads.h), and report their work to `out`. Once `out` is full, their
+  // results mean nothing.
+
+  // Compiles the regular expressions that were too long to compile while parsing. Call it before Passes.
+  Status Prepare(Output& out) const;
   template <class Item, class Shower>
-  bool Passes(const Item& item, Shower show) const {
-    return root_ == nullptr || Holds(Shown(item, show));
+  bool Passes(const Item& item, Shower show, Output& out) const {
+    return root_ == nullptr || (!out.full() && Holds(Shown(item, show), nullptr, out));
   }
+  // For an instance that is shown with its checks. It looks at one check at a time, because together they can be far
+  // larger than the state: each repeats the tags of the service.
+  bool Passes(const Instance& instance, Output& out) const;
 
  private:
   template <class Item, class Shower>
@@ -35,9 +47,11 @@ class Filter {
     return out.Take();
   }
   static Result<Filter> Parse(std::string_view text, std::string_view specimen);
-  bool Holds(std::string_view json) const;
+  bool Holds(std::string_view json, const Instance* with_checks, Output& out) const;
 
-  std::shared_ptr<const Expression> root_;
+  enum class Patterns : std::uint8_t { kNone, kCompiled, kDeferred };
+  std::shared_ptr<Expression> root_;
+  Patterns patterns_ = Patterns::kNone;
 };
 
 }  // namespace quorate::frontend::consul

@@ -33,6 +33,9 @@ struct Member {
   bool alive = true;  // as this member sees it
 };
 
+// The queues of long reads (long_reads.h).
+enum class Lane : std::uint8_t { kPlain, kPatterns };
+
 // All of it outlives the API.
 struct Surroundings {
   coord::Backend& backend;
@@ -42,6 +45,8 @@ struct Surroundings {
   env::Random& random;
   std::function<std::vector<Member>()> members = [] { return std::vector<Member>(); };
   std::function<std::string()> metrics = [] { return std::string(); };  // in Prometheus's format
+  // Runs a task on the lane's own thread. The simulator has no threads, and runs the task at once.
+  std::function<void(Lane, std::function<void()>)> run_in_background = [](Lane, const auto& task) { task(); };
 };
 
 class Group : public Surroundings {

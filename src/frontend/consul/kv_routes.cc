@@ -35,7 +35,7 @@ Page PageOf(const Call& call, const std::string& from, std::string_view separato
   for (const Entry& entry : call.store().All<Entry>(prefix, from)) {
     if (!call.rights().Reads(Resource::kKey, entry.key)) continue;
     std::string_view name = entry.key;
-    const std::size_t cut = separator.empty() ? name.npos : name.find(separator, prefix.size());
+    const std::size_t cut = separator.empty() ? name.npos : FindText(name, separator, prefix.size());
     if (cut != name.npos) name = name.substr(0, cut + separator.size());
     if (page.items.empty() || page.items.back().first != name) {
       if (limit != 0 && page.items.size() == limit) return page;
@@ -54,22 +54,24 @@ Status ListKeys(Call& call) {
   RETURN_IF_ERROR(ReadNumber(request, "limit", &limit));
   const bool names = request.Has("keys");
   const std::string from = request.Has("after") ? request["after"] + '\0' : "";
-  const Page page =
-      PageOf(call, from, names ? request[request.Has("separator") ? "separator" : "seperator"] : "", limit);
-  if (call.Blocks(IndexOfKeys(call.store(), request.name, from, page.last), {TopicOf(About::kKey, request.name)}, true))
-    return {};
+  Page page;
+  Index index = 0;
+  if (call.rights().ReadsAny(Resource::kKey, request.name)) {
+    page = PageOf(call, from, names ? request[request.Has("separator") ? "separator" : "seperator"] : "", limit);
+    index = IndexOfKeys(call.store(), request.name, from, page.last);
+  } else {  // The answer is empty, and can change only with the ACLs.
+    index = IndexOf(call.store(), TopicOf(About::kAcls));
+  }
+  if (call.Blocks(index, {TopicOf(About::kKey, request.name)}, true)) return {};
   if (page.items.empty() && !(names && request.name.empty())) return call.Send(404);
   if (!page.last.empty()) call.Header("X-Quorate-After", EscapeUrl(page.last));
-  Output out;
-  out.Array();
-  for (const auto& [name, entry] : page.items) {
+  return call.RenderArray(std::move(page.items), [names](Output& out, const auto& item) {
     if (names) {
-      out.Text({}, name);
+      out.Text({}, item.first);
     } else {
-      Show(out, *entry);
+      Show(out, *item.second);
     }
-  }
-  return call.Json(out);
+  });
 }
 
 Status GetKey(Call& call) {

@@ -57,11 +57,10 @@ Status ListLegacy(Call& call) {
   const std::string& secret = call.request.name;
   if (secret.empty()) RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
   if (call.Blocks(About::kAcls)) return {};
-  Output out;
-  out.Array();
+  std::vector<const Token*> tokens;
   for (const Token& token : secret.empty() ? call.store().All<Token>() : call.store().Linked<Token>(By::kName, secret))
-    ShowLegacy(out, token);
-  return call.Json(out);
+    tokens.push_back(&token);
+  return call.RenderArray(std::move(tokens), [](Output& out, const Token* token) { ShowLegacy(out, *token); });
 }
 
 Status TranslateRules(Call& call) {

@@ -95,6 +95,13 @@ Output& Output::List(Name name, const Texts& texts, std::string_view if_empty) {
   return End();
 }
 
+Output& Output::Tags(Name name, const TextList& tags, std::string_view if_empty) {
+  if (tags.empty() || full()) return Raw(name, if_empty);
+  Array(name);
+  for (const std::string_view tag : tags) Text({}, tag);
+  return End();
+}
+
 Output& Output::Map(Name name, const Pairs& pairs, std::string_view if_empty) {
   if (pairs.empty()) return Raw(name, if_empty);
   Object(name);
@@ -107,22 +114,35 @@ std::string Output::Take() {
   return std::move(text_);
 }
 
-std::string Indented(std::string_view json) {
-  std::string out;
+bool Output::Spend(std::uint64_t work) {
+  if (budgeted_) {
+    stopped_ = stopped_ || work > bytes_max_;
+    if (!stopped_) bytes_max_ -= work;
+  } else if (cancelled_ != nullptr && *cancelled_) {
+    stopped_ = true;
+  }
+  return !full();
+}
+
+void Output::Indent() {
+  if (full()) return;
+  const std::string whole = Take();
+  const std::string_view json = whole;
+  text_.clear();
   std::size_t depth = 0;
   char last = ' ';
-  for (std::size_t at = 0; at < json.size(); last = json[at++]) {
+  for (std::size_t at = 0; at < json.size() && !full(); last = json[at++]) {
     const bool opened = last == '{' || last == '[', closes = json[at] == '}' || json[at] == ']';
     depth = depth + (opened ? 1 : 0) - (closes ? 1 : 0);
-    if (last == ',' || opened != closes) out.append("\n").append(4 * depth, ' ');
-    if (last == ':') out += ' ';
+    if (last == ',' || opened != closes) text_.append("\n").append(4 * depth, ' ');
+    if (last == ':') text_ += ' ';
     const std::size_t begin = at;
     if (json[at] == '"') {
       for (++at; json[at] != '"';) at += json[at] == '\\' ? 2 : 1;
     }
-    out += json.substr(begin, at + 1 - begin);
+    text_ += json.substr(begin, at + 1 - begin);
   }
-  return out += '\n';
+  text_ += '\n';
 }
 
 }  // namespace quorate::frontend::consul

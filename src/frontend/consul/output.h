@@ -3,6 +3,7 @@
 // No thread rule. Names are the program's own and are not escaped; an empty one is none, as in an array or behind Key.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -14,6 +15,12 @@ namespace quorate::frontend::consul {
 class Output {
  public:
   using Name = std::string_view;
+
+  Output() = default;
+  // For the event loop: the output is full once its size and the work reported to Spend together exceed `budget`.
+  explicit Output(std::size_t budget) : bytes_max_(budget), budgeted_(true) {}
+  // For a background thread: the output is full once Spend finds `*cancelled` set.
+  explicit Output(const std::atomic<bool>* cancelled) : cancelled_(cancelled) {}
 
   Output& Object(Name name = {});
   Output& Array(Name name = {});
@@ -28,22 +35,28 @@ class Output {
   Output& Signed(Name name, std::int64_t value);
   Output& Base64(Name name, std::string_view bytes);  // null if empty
   Output& List(Name name, const Texts& texts, std::string_view if_empty = "[]");
+  Output& Tags(Name name, const TextList& tags, std::string_view if_empty = "[]");
   Output& Map(Name name, const Pairs& pairs, std::string_view if_empty = "null");
   template <class Record>
   Output& Indexes(const Record& record) {
     return Number("CreateIndex", record.create_index).Number("ModifyIndex", record.modify_index);
   }
 
-  bool full() const { return text_.size() > kBytesMax; }  // then it takes no more, and is no answer
-  std::string Take();                                     // ends what is open
+  // Reports work that adds no output, before it is done. One unit costs about as much as writing one byte. If the
+  // result is false, the output is full and the work must be skipped.
+  bool Spend(std::uint64_t work);
+  // Ends what is open, and reformats the text with line breaks and indentation.
+  void Indent();
+
+  bool full() const { return stopped_ || text_.size() > bytes_max_; }  // then it takes no more, and is no answer
+  std::string Take();                                                  // ends what is open
 
  private:
-  static constexpr std::size_t kBytesMax = 256 << 20;
-
   std::string text_;
   std::string open_;  // the brackets that are owed
+  std::size_t bytes_max_ = 256 << 20;
+  const std::atomic<bool>* cancelled_ = nullptr;
+  bool budgeted_ = false, stopped_ = false;
 };
-
-std::string Indented(std::string_view json);
 
 }  // namespace quorate::frontend::consul

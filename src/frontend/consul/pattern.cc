@@ -18,6 +18,14 @@ std::string Pattern::fault() const {
   return "error parsing regexp: " + (open ? "missing closing ): `" + compiled_->pattern() + "`" : compiled_->error());
 }
 
+std::size_t Pattern::instructions() const {
+  return fault().empty() ? static_cast<std::size_t>(compiled_->ProgramSize()) : 0;
+}
+
+std::size_t Pattern::group_count() const {
+  return fault().empty() ? static_cast<std::size_t>(compiled_->NumberOfCapturingGroups()) : 0;
+}
+
 bool Pattern::Finds(std::string_view text) const {
   return fault().empty() && RE2::PartialMatch({text.data(), text.size()}, *compiled_);
 }

@@ -2,6 +2,7 @@
 // linear time. No thread rule.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -22,6 +23,14 @@ class Pattern {
   std::string fault() const;                                     // empty: it is one. Otherwise it finds nothing
   bool Finds(std::string_view text) const;                       // anywhere in it
   std::vector<std::string> Groups(std::string_view text) const;  // the whole match first; none: no match
+
+  // The time of a match is at most proportional to the length of the text times the number of instructions.
+  std::size_t instructions() const;
+  std::size_t group_count() const;
+  // Returns the worst cost of matching `text`, in the units of Output::Spend.
+  std::uint64_t CostOf(std::string_view text) const { return 4 * instructions() * (text.size() + 1); }
+  // Returns the same for compiling `text`. A Unicode class of three bytes can take a fraction of a millisecond.
+  static std::uint64_t CostOfCompiling(std::string_view text) { return text.size() * (8 << 10); }
 
  private:
   std::shared_ptr<const re2::RE2> compiled_;

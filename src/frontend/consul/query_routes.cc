@@ -48,7 +48,7 @@ Status CheckQuery(const PreparedQuery& query) {
   const Result<std::int64_t> ttl = ParseGoDuration(query.dns_ttl.empty() ? "0" : query.dns_ttl);
   if (!ttl.ok()) return invalid("Bad DNS TTL '" + query.dns_ttl + "': " + ttl.status().message());
   if (*ttl < 0) return invalid("DNS TTL '" + std::to_string(*ttl) + "', must be >=0");
-  const Status filled = FillTemplate(query, query.name).status();
+  const Status filled = CheckTemplate(query);
   return filled.ok() ? filled : Error("failed compiling template: " + filled.message());
 }
 
@@ -79,12 +79,14 @@ Status DeleteQuery(Call& call) {
 
 Status ListQueries(Call& call) {
   if (call.Blocks(About::kQueries)) return {};
-  Output out;
-  out.Array();
+  if (!call.rights().Writes(Resource::kAcl) && !call.rights().ReadsAny(Resource::kQuery)) return call.Json("[]");
+  std::vector<const PreparedQuery*> queries;
   for (const PreparedQuery& query : call.store().All<PreparedQuery>()) {
-    if (MayList(call.rights(), query)) ShowQuery(out, call.rights(), query);
+    if (MayList(call.rights(), query)) queries.push_back(&query);
   }
-  return call.Json(out);
+  return call.RenderArray(std::move(queries), [rights = call.shared_rights()](Output& out, const PreparedQuery* query) {
+    ShowQuery(out, *rights, *query);
+  });
 }
 
 std::string NearNode(const Call& call, const PreparedQuery& query) {
@@ -92,44 +94,46 @@ std::string NearNode(const Call& call, const PreparedQuery& query) {
   if (near != "_ip") return near == "_agent" ? call.node() : near;
   const std::string peer = call.peer();
   for (const Node& node : call.store().All<Node>()) {
+    if (node.address.size() >= peer.size()) continue;
     if (peer.starts_with(node.address + ":") || peer.starts_with("[" + node.address + "]")) return node.name;
   }
   return {};
 }
 
-Status ShowFound(Output& out, const Call& call, const PreparedQuery& query) {
+Status ExecuteQuery(Call& call, const PreparedQuery& query) {
   const std::string& text = call.request["limit"];
   const Result<std::uint64_t> limit = ParseUnsigned(text.empty() ? "0" : text);
   if (!limit.ok()) return Error("Bad limit: strconv.Atoi: parsing " + Quote(text) + ": invalid syntax");
   const auto rights =
       call.api.authority().RightsOf(call.store(), query.token.empty() ? call.request.token : query.token);
   if (!rights.ok()) return rights.status();
-  std::vector<Instance> found = RunQuery(call.store(), query);
+  std::vector<Instance> found;
+  if ((*rights)->SeesAnyInstance()) found = RunQuery(call.store(), query);
   std::erase_if(found, [&rights](const Instance& one) { return !(*rights)->Sees(one); });
   for (std::size_t at = 1; at < found.size(); ++at) std::swap(found[at], found[call.api.group().random.Below(at + 1)]);
-  SortByNearness(call.store(), NearNode(call, query), &found);
+  if (!found.empty()) SortByNearness(call.store(), NearNode(call, query), &found);
   if (*limit != 0 && found.size() > *limit) found.resize(*limit);
-  out.Text("Service", query.service).Array("Nodes");
-  for (const Instance& one : found) Show(out, one, NoTags::kNull);
-  out.End()
-      .Object("DNS")
-      .Text("TTL", query.dns_ttl)
-      .End()
-      .Text("Datacenter", call.options().datacenter)
-      .Number("Failovers", 0);
-  return {};
+  call.IndexHeaders(1);
+  return call.RenderJson([found = std::move(found), service = query.service, ttl = query.dns_ttl,
+                          datacenter = call.options().datacenter, known_leader = call.api.leaderless_ns() == 0,
+                          consistency = call.request.consistency()](Output& out) {
+    out.Object().Text("Service", service).Array("Nodes");
+    for (auto one = found.begin(); one != found.end() && !out.full(); ++one) Show(out, *one, NoTags::kNull);
+    out.End().Object("DNS").Text("TTL", ttl).End().Text("Datacenter", datacenter).Number("Failovers", 0);
+    ShowQueryMeta(out, known_leader, consistency);
+    return Status();
+  });
 }
 
 Status UseQuery(Call& call, std::string_view name, bool executes) {
-  const Result<PreparedQuery> query = ResolveQuery(call.store(), name);
+  const Result<const PreparedQuery*> stored = FindQuery(call.store(), name);
+  if (!stored.ok()) return stored.status();
+  if (!executes && !MayList(call.rights(), **stored)) return Denied();
+  const Result<PreparedQuery> query = FillTemplate(**stored, name);
   if (!query.ok()) return query.status();
+  if (executes) return ExecuteQuery(call, *query);
   Output out;
-  if (executes) {
-    RETURN_IF_ERROR(ShowFound(out.Object(), call, *query));
-  } else {
-    if (!MayList(call.rights(), *query)) return Denied();
-    ShowQuery(out.Object().Key("Query"), call.rights(), *query);
-  }
+  ShowQuery(out.Object().Key("Query"), call.rights(), *query);
   call.IndexHeaders(1);
   ShowQueryMeta(out, call.api.leaderless_ns() == 0, call.request.consistency());
   return call.Json(out);

@@ -8,7 +8,8 @@
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::size_t kRightsKept = 4'096;
+constexpr std::size_t kRightsKept = 4'096, kRightsBytesKept = 64 << 20;
+constexpr std::size_t kBytesAroundRule = 96;
 
 // The greatest name that is not above is the answer, or shows how much shorter the answer is.
 std::optional<Level> LongestPrefix(const std::map<std::string, Level, std::less<>>& levels, std::string_view name) {
@@ -41,8 +42,10 @@ Status AclNotFound() {
 
 void Rights::Add(const Rule& rule) {
   Rules& rules = rules_[rule.resource];
-  Level& level = (rule.prefix && rule.resource < Resource::kAcl ? rules.prefixes : rules.exact)[rule.name];
-  level = std::max(level, rule.level);
+  Levels& levels = rule.prefix && rule.resource < Resource::kAcl ? rules.prefixes : rules.exact;
+  const auto [at, is_new] = levels.try_emplace(rule.name, rule.level);
+  at->second = std::max(at->second, rule.level);
+  if (is_new) bytes_ += rule.name.size() + kBytesAroundRule;
 }
 
 bool Rights::May(Level level, Resource resource, std::string_view name) const {
@@ -53,6 +56,18 @@ bool Rights::May(Level level, Resource resource, std::string_view name) const {
     if (has) return *has != Level::kDeny && *has >= level;
   }
   return allow_ && resource != Resource::kAcl;
+}
+
+bool Rights::ReadsAny(Resource resource, std::string_view prefix) const {
+  const auto rules = rules_.find(resource);
+  if (rules == rules_.end()) return allow_;
+  for (const Levels* levels : {&rules->second.exact, &rules->second.prefixes}) {
+    for (auto at = levels->lower_bound(prefix); at != levels->end() && at->first.starts_with(prefix); ++at) {
+      if (at->second != Level::kDeny) return true;
+    }
+  }
+  const std::optional<Level> above = LongestPrefix(rules->second.prefixes, prefix);
+  return above ? *above != Level::kDeny : allow_;
 }
 
 bool Rights::WritesTree(std::string_view prefix) const {
@@ -124,23 +139,29 @@ Result<std::shared_ptr<const Rights>> Authority::RightsOf(const Store& store, st
   const Token* token = TokenOf(store, secret);
   if (token == nullptr) return AclNotFound();
   const Index now = IndexOf(store, TopicOf(About::kAcls));
-  if (std::exchange(known_at_, now) != now || known_.size() > kRightsKept) known_.clear();
+  if (std::exchange(known_at_, now) != now || known_.size() > kRightsKept || known_bytes_ > kRightsBytesKept) {
+    known_.clear();
+    known_bytes_ = 0;
+  }
   std::shared_ptr<const Rights>& known = known_[token->id];
   if (known != nullptr) return known;
   Rights rights(options_.acl.allow);
-  Grant(store, token->grants, &rights);
+  std::set<std::string> granted;
+  Grant(store, token->grants, &granted, &rights);
   for (const std::string& id : token->roles) {
-    if (const Role* role = store.Find<Role>(Lower(id))) Grant(store, role->grants, &rights);
+    if (const Role* role = store.Find<Role>(Lower(id))) Grant(store, role->grants, &granted, &rights);
   }
   if (token->legacy_type != "management") AddRules(token->legacy_rules, Syntax::kLegacy, &rights);
+  known_bytes_ += rights.bytes();
   return known = std::make_shared<const Rights>(std::move(rights));
 }
 
-void Authority::Grant(const Store& store, const Grants& grants, Rights* rights) const {
+void Authority::Grant(const Store& store, const Grants& grants, std::set<std::string>* granted, Rights* rights) const {
   const auto here = [this](const Texts& datacenters) {
     return datacenters.empty() || std::ranges::count(datacenters, options_.datacenter) != 0;
   };
   for (const std::string& id : grants.policies) {
+    if (!granted->insert(Lower(id)).second) continue;
     const Policy* policy = store.Find<Policy>(Lower(id));
     if (policy != nullptr && here(policy->datacenters)) AddRules(policy->rules, Syntax::kCurrent, rights);
   }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -37,14 +38,19 @@ class Rights {
   bool May(Level level, Resource resource, std::string_view name = {}) const;
   bool Reads(Resource resource, std::string_view name = {}) const { return May(Level::kRead, resource, name); }
   bool Writes(Resource resource, std::string_view name = {}) const { return May(Level::kWrite, resource, name); }
+  // Returns false if no name that begins with `prefix` can be read. A list then need not look at the state.
+  bool ReadsAny(Resource resource, std::string_view prefix = {}) const;
   bool WritesTree(std::string_view prefix) const;
   bool Sees(const Instance& instance) const;
+  bool SeesAnyInstance() const { return ReadsAny(Resource::kNode) && ReadsAny(Resource::kService); }
   bool Sees(const Check& check) const;
   bool SeesAlone(const Check& check) const;  // that of a service without its node
   // It, and whatever it would take the place of.
   bool Changes(const Store& store, const Node& node) const;
   bool Changes(const Store& store, const Service& service) const;
   bool Changes(const Store& store, const Check& check) const;
+
+  std::size_t bytes() const { return bytes_; }  // an estimate of its memory
 
  private:
   using Levels = std::map<std::string, Level, std::less<>>;
@@ -54,6 +60,7 @@ class Rights {
 
   bool allow_;
   std::map<Resource, Rules> rules_;
+  std::size_t bytes_ = 0;
 };
 
 class Authority {
@@ -67,13 +74,15 @@ class Authority {
   void SetDefaultToken(std::string secret) { default_token_ = std::move(secret); }
 
  private:
-  void Grant(const Store& store, const Grants& grants, Rights* rights) const;
+  // `granted` has the ids of the policies that were already added, so that each is parsed once.
+  void Grant(const Store& store, const Grants& grants, std::set<std::string>* granted, Rights* rights) const;
 
   const Options& options_;
   const env::Clock& clock_;
   std::string default_token_;
   std::shared_ptr<Rights> all_;
   std::map<std::string, std::shared_ptr<const Rights>> known_;  // by accessor
+  std::size_t known_bytes_ = 0;
   Index known_at_ = 0;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "frontend/consul/cursor.h"
 #include "frontend/consul/options.h"
@@ -41,6 +42,7 @@ class RulesParser {
 
   void Member(int depth) {
     if (depth > kRulesDepthMax) return in_.Fail("they are nested too deeply");
+    if (path_.size() < 2) same_name_ = false;
     if (path_.emplace_back(in_.Text("-.")).size() > kRuleNameBytesMax) in_.Fail("a name is too long");
     if (in_.Take("=") || in_.Take(":")) {
       Content(depth + 1);
@@ -73,13 +75,18 @@ class RulesParser {
         std::ranges::find(kResourceNames, kind.substr(0, kind.size() - (prefix ? kPrefixSuffix.size() : 0)));
     if (resource == kResourceNames.end()) return;
     const auto* const level = std::ranges::find(kLevelNames, level_name);
-    Rule rule{static_cast<Resource>(resource - kResourceNames.begin()), path_.size() > 1 ? path_[1] : "",
-              prefix || syntax_ == Syntax::kLegacy, static_cast<Level>(level - kLevelNames.begin())};
+    const std::string_view name = path_.size() > 1 ? std::string_view(path_[1]) : "";
+    Rule rule{static_cast<Resource>(resource - kResourceNames.begin()),
+              {},
+              prefix || syntax_ == Syntax::kLegacy,
+              static_cast<Level>(level - kLevelNames.begin())};
     if (level == kLevelNames.end() || (rule.level == Level::kList && rule.resource != Resource::kKey) ||
         path_.size() != (rule.resource < Resource::kAcl ? 3 : 1)) {
-      invalid_ = "Invalid " + kind + " policy: " + json::Quoted(level_name) + " for " + json::Quoted(rule.name);
+      invalid_ = "Invalid " + kind + " policy: " + json::Quoted(level_name) + " for " + json::Quoted(name);
     } else if (syntax_ == Syntax::kCurrent || (!prefix && rule.resource != Resource::kAcl)) {
-      rules_.push_back(std::move(rule));
+      // Many levels under one long name must not cost a copy of the name each.
+      if (!std::exchange(same_name_, true)) rules_.emplace_back(rule).name = name;
+      rules_.back().level = std::max(rules_.back().level, rule.level);
     }
   }
 
@@ -88,6 +95,7 @@ class RulesParser {
   std::vector<std::string> path_;
   std::vector<Rule> rules_;
   std::size_t said_ = 0;
+  bool same_name_ = false;  // the last rule is about the resource and name that path_ has now
   std::string invalid_;
 };
 

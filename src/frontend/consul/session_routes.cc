@@ -60,12 +60,12 @@ Status SayRenewed(Call& call, const Outcome& outcome) {
 
 Status ShowSessions(Call& call, const std::string& topic, Store::Range<Session> sessions) {
   if (call.Blocks({topic})) return {};
-  Output out;
-  out.Array();
+  if (!call.rights().ReadsAny(Resource::kSession)) return call.Json("[]");
+  std::vector<const Session*> visible;
   for (const Session& session : sessions) {
-    if (call.rights().Reads(Resource::kSession, session.node)) Show(out, session);
+    if (call.rights().Reads(Resource::kSession, session.node)) visible.push_back(&session);
   }
-  return call.Json(out);
+  return call.RenderArray(std::move(visible), [](Output& out, const Session* session) { Show(out, *session); });
 }
 
 Status GetSession(Call& call) {

@@ -1,5 +1,6 @@
 #include "frontend/consul/show.h"
 
+#include "coord/consul/check_tags.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/texts.h"
 
@@ -35,11 +36,11 @@ Output& BeginNode(Output& out, const Node& node) {
   return out.Text("Datacenter", node.datacenter).Map("TaggedAddresses", node.tagged_addresses);
 }
 
-Output& BeginCheck(Output& out, const Check& check, NoTags none) {
+Output& BeginCheck(Output& out, const Check& check, const Service* service, NoTags none) {
   out.Object().Text("Node", check.node).Text("CheckID", check.id).Text("Name", check.name);
   out.Text("Status", check.status).Text("Notes", check.notes).Text("Output", check.output);
   out.Text("ServiceID", check.service_id).Text("ServiceName", check.service_name);
-  return out.List("ServiceTags", check.service_tags, JsonOf(none)).Text("Type", check.type);
+  return out.Tags("ServiceTags", TagsOf(check, service), JsonOf(none)).Text("Type", check.type);
 }
 
 void ShowDefinition(Output& out, const Definition& how) {
@@ -97,15 +98,15 @@ void Show(Output& out, const Node& node) {
 }
 
 void Show(Output& out, const Service& service, NoTags none) {
-  BeginService(out, service).List("Tags", service.tags, JsonOf(none)).Text("Address", service.address);
+  BeginService(out, service).Tags("Tags", service.tags, JsonOf(none)).Text("Address", service.address);
   ShowTagged(out, "TaggedAddresses", service);
   out.Map("Meta", service.meta).Signed("Port", service.port);
   ShowWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
   ShowNoMesh(out, service, "Proxy", "Connect").Indexes(service).End();
 }
 
-void Show(Output& out, const Check& check, NoTags none) {
-  BeginCheck(out, check, none).Object("Definition");
+void Show(Output& out, const Check& check, const Service* service, NoTags none) {
+  BeginCheck(out, check, service, none).Object("Definition");
   if (!check.hidden) ShowDefinition(out, check.definition);
   out.End().Indexes(check).End();
 }
@@ -113,19 +114,22 @@ void Show(Output& out, const Check& check, NoTags none) {
 void Show(Output& out, const Instance& instance, NoTags none) {
   Show(out.Object().Key("Node"), *instance.node);
   Show(out.Key("Service"), *instance.service, none);
-  if (instance.checks.empty()) {
+  if (instance.checks.empty() && instance.node_checks == nullptr) {
     out.Raw("Checks", JsonOf(none)).End();
     return;
   }
   out.Array("Checks");
-  for (const Check* check : instance.checks) Show(out, *check, none);
+  instance.AnyCheck([&](const Check* check) {
+    Show(out, *check, instance.service, none);
+    return out.full();
+  });
   out.End().End();
 }
 
 void ShowFlat(Output& out, const Instance& instance) {
   const Service& service = *instance.service;
   BeginNode(out, *instance.node).Map("NodeMeta", instance.node->meta).Text("ServiceKind", "");
-  out.Text("ServiceID", service.id).Text("ServiceName", service.name).List("ServiceTags", service.tags);
+  out.Text("ServiceID", service.id).Text("ServiceName", service.name).Tags("ServiceTags", service.tags);
   ShowTagged(out.Text("ServiceAddress", service.address), "ServiceTaggedAddresses", service);
   ShowWeights(out, "ServiceWeights", service).Map("ServiceMeta", service.meta, "{}");
   out.Signed("ServicePort", service.port).Flag("ServiceEnableTagOverride", service.tag_override);
@@ -133,15 +137,19 @@ void ShowFlat(Output& out, const Instance& instance) {
 }
 
 void ShowLocal(Output& out, const Service& service, std::string_view hash) {
-  BeginService(out, service).List("Tags", service.tags).Map("Meta", service.meta, "{}");
+  BeginService(out, service).Tags("Tags", service.tags).Map("Meta", service.meta, "{}");
   ShowTagged(out.Signed("Port", service.port).Text("Address", service.address), "TaggedAddresses", service);
   ShowWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
   if (&service == Specimen().service) ShowNoMesh(out, service, "Proxy", "Connect");
   out.TextIfAny("ContentHash", hash).End();
 }
 
-void ShowLocal(Output& out, const Check& check, std::string_view definition, NoTags none) {
-  BeginCheck(out, check, none).Raw("Definition", definition).Number("CreateIndex", 0).Number("ModifyIndex", 0).End();
+void ShowLocal(Output& out, const Check& check, const Service* service, std::string_view definition, NoTags none) {
+  BeginCheck(out, check, service, none)
+      .Raw("Definition", definition)
+      .Number("CreateIndex", 0)
+      .Number("ModifyIndex", 0)
+      .End();
 }
 
 void ShowQueryMeta(Output& out, bool known_leader, std::string_view consistency) {

@@ -9,22 +9,43 @@ namespace {
 constexpr std::string_view kStateMagic = "quorate consul state\n";
 constexpr std::uint64_t kStateBytesMax = kBodyBytesMax - (64 << 10);  // a restore is one request, and one command
 
+// A record of any kind.
+struct Exportable {
+  const void* record;
+  Packed (*pack)(const void* record);
+};
+
 template <class Record>
-void Export(const Store& store, std::uint64_t most, std::uint64_t* bytes, Operations* all) {
-  for (const Record& record : store.All<Record>()) {
-    if (*bytes > most) return;
-    *bytes += all->emplace_back(Op(Verb::kImport, record)).record.bytes.size();
-  }
+void Collect(const Store& store, std::vector<Exportable>* all) {
+  for (const Record& record : store.All<Record>())
+    all->push_back({&record, [](const void* one) { return Pack(*static_cast<const Record*>(one)); }});
 }
 
-// Stops a little beyond `most` bytes.
-std::string Exported(const Store& store, std::uint64_t most) {
-  Operations all;
-  std::uint64_t bytes = 0;
-#define QUORATE_EXPORT(Record) Export<Record>(store, most, &bytes, &all);
-  QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_EXPORT)
-#undef QUORATE_EXPORT
-  return CommandOf(all).operations;
+// Answers with what `encode` makes of the state. The export stops a little beyond `most` bytes. `encode` is subject to
+// the rules of a Renderer.
+Status SendExport(Call& call, std::uint64_t most, const char* type, std::function<Status(std::string*)> encode) {
+  constexpr std::uint64_t kWorkPerByte = 16;  // with compression
+  std::vector<Exportable> records;
+#define QUORATE_COLLECT(Record) Collect<Record>(call.store(), &records);
+  QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_COLLECT)
+#undef QUORATE_COLLECT
+  const auto body = std::make_shared<std::string>();
+  auto render = [records = std::move(records), most, encode = std::move(encode), body](Output& out) {
+    Operations all;
+    std::uint64_t bytes = 0;
+    for (auto one = records.begin(); one != records.end() && bytes <= most; ++one) {
+      all.push_back({Verb::kImport, one->pack(one->record)});
+      bytes += all.back().record.bytes.size();
+      if (!out.Spend(kWorkPerByte * all.back().record.bytes.size())) return Status();
+    }
+    *body = CommandOf(all).operations;
+    return encode(body.get());
+  };
+  auto answer = [type, body, index = call.api.group().view().index](Call& same, Output&) {
+    same.IndexHeaders(index);
+    return same.Send(200, type, std::move(*body));
+  };
+  return call.Render(std::move(render), Lane::kPlain, std::move(answer));
 }
 
 Result<Operations> ImportsIn(std::string bytes) {
@@ -46,15 +67,16 @@ Status SayImported(Call& call, const Outcome&) {
 
 Status SaveSnapshot(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
-  std::string state = std::string(kStateMagic) + Exported(call.store(), kStateBytesMax);
-  if (state.size() > kStateBytesMax)
-    return Error("quorate: over 16 MiB cannot be restored through this port: use `quorate snapshot save`");
-  const Group::View view = call.api.group().view();
-  Output meta;
-  meta.Object().Number("Version", 1).Text("ID", "quorate-" + std::to_string(view.index));
-  meta.Number("Index", view.index).Number("Term", view.term).Number("Size", state.size());
-  call.IndexHeaders(view.index);
-  return call.Send(200, "application/x-gzip", WriteArchive({meta.Take(), std::move(state)}));
+  return SendExport(call, kStateBytesMax, "application/x-gzip", [view = call.api.group().view()](std::string* state) {
+    state->insert(0, kStateMagic);
+    if (state->size() > kStateBytesMax)
+      return Error("quorate: over 16 MiB cannot be restored through this port: use `quorate snapshot save`");
+    Output meta;
+    meta.Object().Number("Version", 1).Text("ID", "quorate-" + std::to_string(view.index));
+    meta.Number("Index", view.index).Number("Term", view.term).Number("Size", state->size());
+    *state = WriteArchive({meta.Take(), std::move(*state)});
+    return Status();
+  });
 }
 
 // Keys get a new index, as everything else does by the lift: none falls, and who waits is told.
@@ -79,8 +101,7 @@ Status RestoreSnapshot(Call& call) {
 
 Status GetImported(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
-  call.IndexHeaders(call.api.group().view().index);
-  return call.Send(200, "application/octet-stream", Exported(call.store(), UINT64_MAX));
+  return SendExport(call, UINT64_MAX, "application/octet-stream", [](std::string*) { return Status(); });
 }
 
 Status PutImported(Call& call) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <cstring>
 #include <ctime>
 
 #include "base/codec.h"
@@ -127,6 +128,12 @@ std::string IpFamilyOf(const std::string& address) {
   in6_addr bytes{};
   if (inet_pton(AF_INET, address.c_str(), &bytes) == 1) return "ipv4";
   return inet_pton(AF_INET6, address.c_str(), &bytes) == 1 ? "ipv6" : "";
+}
+
+std::size_t FindText(std::string_view text, std::string_view part, std::size_t from) {
+  if (part.empty()) return from;
+  const void* found = ::memmem(text.data() + from, text.size() - from, part.data(), part.size());
+  return found == nullptr ? text.npos : static_cast<std::size_t>(static_cast<const char*>(found) - text.data());
 }
 
 std::string EscapeUrl(std::string_view text) {

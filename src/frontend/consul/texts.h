@@ -37,6 +37,9 @@ Status CheckId(const std::string& of, std::string_view id);
 bool IsPlainName(std::string_view text);             // letters, digits, - and _
 std::string IpFamilyOf(const std::string& address);  // "ipv4", "ipv6", or empty
 
+// Like text.find(part, from), but in linear time for any input. REQUIRES from <= text.size().
+std::size_t FindText(std::string_view text, std::string_view part, std::size_t from = 0);
+
 std::string EscapeUrl(std::string_view text);  // slashes stay
 std::optional<std::string> UnescapeUrl(std::string_view text, bool plus_is_blank);
 

@@ -1,6 +1,9 @@
 // /v1/txn.
 #include <algorithm>
+#include <map>
 
+#include "coord/consul/check_tags.h"
+#include "coord/consul/reads.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/show.h"
@@ -45,6 +48,8 @@ Result<Operation> KeyOperation(const Call& call, Verb verb, Value json) {
   }
   if (entry.key.empty() && verb != Verb::kDeleteTree) return Error("Must provide key");
   if (!MayDo(call.rights(), verb, entry.key)) return Denied();
+  // A tree of which nothing may be shown is not read. The one result of the replacement is left out as well.
+  if (verb == Verb::kGetTree && !call.rights().ReadsAny(Resource::kKey, entry.key)) verb = Verb::kGetOrEmpty;
   return Op(verb, entry);
 }
 
@@ -73,7 +78,20 @@ Result<Operation> OperationOf(const Call& call, std::string_view kind, Verb verb
   return CatalogOperation(call, verb, check, {});
 }
 
-void ShowResult(Output& out, const Rights& rights, const Packed& result) {
+// Copies of the services whose tags the checks among the results show, by key. Only the tags are filled in.
+using LinkedServices = std::map<std::string, Service>;
+
+LinkedServices LinkedServicesOf(const Store& store, const Outcome& outcome) {
+  LinkedServices services;
+  for (const Packed& result : outcome.results) {
+    const std::optional<Check> check = Unpack<Check>(result);
+    if (const Service* service = check ? LinkedService(store, *check) : nullptr)
+      services[KeyOf(*service)].tags = service->tags;
+  }
+  return services;
+}
+
+void ShowResult(Output& out, const Rights& rights, const Packed& result, const LinkedServices& services) {
   if (const auto entry = Unpack<Entry>(result); entry && rights.Reads(Resource::kKey, entry->key)) {
     Show(out.Object().Key("KV"), *entry);
   } else if (const auto node = Unpack<Node>(result); node && rights.Reads(Resource::kNode, node->name)) {
@@ -81,30 +99,55 @@ void ShowResult(Output& out, const Rights& rights, const Packed& result) {
   } else if (const auto service = Unpack<Service>(result); service && rights.Reads(Resource::kService, service->name)) {
     Show(out.Object().Key("Service"), *service, NoTags::kNull);
   } else if (const auto check = Unpack<Check>(result); check && rights.SeesAlone(*check)) {
-    Show(out.Object().Key("Check"), *check, NoTags::kNull);
+    const auto linked = services.find(OnNode(check->node, check->service_id));
+    Show(out.Object().Key("Check"), *check, linked == services.end() ? nullptr : &linked->second, NoTags::kNull);
   } else {
     return;
   }
   out.End();
 }
 
-Status AnswerTxn(Call& call, const Outcome& outcome, bool writes) {
-  Output out;
-  if (outcome.failures.empty()) {
-    out.Object().Array("Results");
-    for (const Packed& result : outcome.results) ShowResult(out, call.rights(), result);
-    out.End().Raw("Errors", "null");
-  } else {
-    out.Object().Raw("Results", "null").Array("Errors");
-    for (const Failure& failure : outcome.failures)
-      out.Object().Number("OpIndex", failure.operation).Text("What", failure.text).End();
-    out.End();
+Status AnswerTxn(Call& call, Outcome outcome, bool writes) {
+  const int status = outcome.failures.empty() ? 200 : 409;
+  if (!writes) call.LeaderHeaders();
+  LinkedServices services = LinkedServicesOf(call.store(), outcome);
+  auto render = [outcome = std::move(outcome), services = std::move(services), rights = call.shared_rights(), writes,
+                 known_leader = call.api.leaderless_ns() == 0](Output& out) {
+    if (outcome.failures.empty()) {
+      out.Object().Array("Results");
+      for (const Packed& result : outcome.results) {
+        if (out.Spend(result.bytes.size())) ShowResult(out, *rights, result, services);
+      }
+      out.End().Raw("Errors", "null");
+    } else {
+      out.Object().Raw("Results", "null").Array("Errors");
+      for (const Failure& failure : outcome.failures)
+        out.Object().Number("OpIndex", failure.operation).Text("What", failure.text).End();
+      out.End();
+    }
+    if (!writes) ShowQueryMeta(out, known_leader, "");
+    return Status();
+  };
+  return call.RenderJson(std::move(render), Lane::kPlain,
+                         [status](Call& same, Output& out) { return same.Send(status, kJsonType, out.Take()); });
+}
+
+// Estimates how much the reads among `operations` return. A catalog record counts as the largest request.
+std::uint64_t BytesRead(const Store& store, const Operations& operations) {
+  std::uint64_t bytes = 0;
+  for (const auto& [verb, record] : operations) {
+    if (verb != Verb::kGet && verb != Verb::kGetOrEmpty && verb != Verb::kGetTree) continue;
+    const std::optional<Entry> asked = Unpack<Entry>(record);
+    if (!asked) {
+      bytes += kJsonBytesMax;
+      continue;
+    }
+    for (const Entry& entry : store.All<Entry>(asked->key)) {
+      if (bytes > kResultBytesMax || (verb != Verb::kGetTree && entry.key != asked->key)) break;
+      bytes += entry.key.size() + entry.value.size() + kBytesAroundResult;
+    }
   }
-  if (!writes) {
-    call.LeaderHeaders();
-    ShowQueryMeta(out, call.api.leaderless_ns() == 0, "");
-  }
-  return call.Json(out, outcome.failures.empty() ? 200 : 409);
+  return std::min(bytes, kResultBytesMax);
 }
 
 Status RunTxn(Call& call) {
@@ -134,6 +177,7 @@ Status RunTxn(Call& call) {
   }
   RETURN_IF_ERROR(in.status("Failed to parse body: "));
   if (!refused.failures.empty()) return AnswerTxn(call, refused, writes);
+  if (writes && !call.ReserveAnswer(BytesRead(call.store(), operations))) return {};
   if (writes)
     return call.Propose(operations, [](Call& same, const Outcome& outcome) { return AnswerTxn(same, outcome, true); });
   return !call.request.stale && call.Confirms() ? Status() : AnswerTxn(call, Read(call.store(), operations), false);

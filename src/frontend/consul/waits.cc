@@ -1,5 +1,6 @@
 #include "frontend/consul/waits.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/bug.h"
@@ -10,6 +11,7 @@ void Waits::Add(Waiter* waiter, const Texts& topics, bool as_prefixes) {
   Remove(waiter);
   ++size_;
   waiter->of_prefix_ = as_prefixes;
+  if (as_prefixes) last_topic_.clear();
   for (const std::string& topic : topics) {
     waiter->places_.push_back((as_prefixes ? prefixes_ : exact_).emplace(topic, waiter));
     if (as_prefixes) ++prefix_lengths_[topic.size()];
@@ -31,7 +33,11 @@ bool Waits::Remove(Waiter* waiter) {
 void Waits::OnChanged(const std::string& topic) {
   if (topic.empty() && !QUORATE_BUG(consul_blocked_query_not_woken)) return WakeAll();
   Wake(exact_, topic);
-  for (auto at = prefix_lengths_.begin(); at != prefix_lengths_.end() && at->first <= topic.size();) {
+  if (prefixes_.empty()) return;
+  // The topics of a command come sorted. Skipping the part that they share keeps the deletion of a tree linear.
+  const auto shared = static_cast<std::size_t>(std::ranges::mismatch(topic, last_topic_).in1 - topic.begin());
+  last_topic_ = topic;
+  for (auto at = prefix_lengths_.upper_bound(shared); at != prefix_lengths_.end() && at->first <= topic.size();) {
     const std::size_t length = at->first;
     Wake(prefixes_, std::string_view(topic).substr(0, length));
     at = prefix_lengths_.upper_bound(length);

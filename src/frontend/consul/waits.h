@@ -49,6 +49,7 @@ class Waits final : private Listener {
   Group& group_;
   ByTopic exact_, prefixes_;
   std::map<std::size_t, std::size_t> prefix_lengths_;  // how many have each
+  std::string last_topic_;                             // nobody waits for a prefix of it
   std::list<Waiter*> woken_;
   std::size_t size_ = 0;
   bool telling_ = false;

@@ -17,8 +17,8 @@ namespace quorate::frontend::dns {
 
 struct Host {
   std::string name;
-  std::string address;  // or a name
-  std::map<std::string, std::string> meta = {};
+  std::string address;                           // or a name
+  std::map<std::string, std::string> meta = {};  // in a list of instances, only the first of each host needs it
 };
 
 struct Instance {

@@ -13,6 +13,7 @@
 #include "server/consul/dns/port.h"
 #include "server/consul/settings.h"
 #include "server/metrics/exposition.h"
+#include "store/engine_rocksdb/work_pool.h"
 
 namespace quorate::server::consul {
 namespace {
@@ -29,6 +30,16 @@ std::string OwnAddress(const ServeConfig& config, const std::vector<ClientAddres
   return config.advertise_peer.host.empty() ? "127.0.0.1" : config.advertise_peer.host;
 }
 
+// The ports of all spaces share one thread for each lane, which starts when it is first needed.
+void RunLongRead(frontend::consul::Lane lane, std::function<void()> task) {
+  if (lane == frontend::consul::Lane::kPatterns) {
+    static store::WorkPool patterns(1, /*niceness=*/10);
+    return patterns.Post(std::move(task));
+  }
+  static store::WorkPool plain(1, /*niceness=*/0);
+  plain.Post(std::move(task));
+}
+
 // Of the port's descriptors.
 struct DescriptorShares {
   DescriptorShares(const Port::Surroundings& around, bool has_dns)
@@ -42,8 +53,9 @@ class OpenPort final : public Port {
  public:
   OpenPort(const Surroundings& around, frontend::consul::Options options, const DescriptorShares& shares)
       : around_(around),
-        api_(std::move(options), {around.backend, around.host.machine().consul(), around.executor, around.clock,
-                                  around.random, [this] { return Members(); }, [this] { return Metrics(); }}),
+        api_(std::move(options),
+             {around.backend, around.host.machine().consul(), around.executor, around.clock, around.random,
+              [this] { return Members(); }, [this] { return Metrics(); }, RunLongRead}),
         listener_(around.reactor,
                   {.max_connections = shares.http,
                    .max_unfinished_message_bytes = frontend::consul::kJsonBytesMax,
@@ -97,7 +109,8 @@ class OpenPort final : public Port {
 
  private:
   DnsPort& Dns() {
-    if (!dns_) dns_.emplace(around_, api_.options(), api_.authority(), around_.config.consul->dns);
+    if (!dns_)
+      dns_.emplace(around_, api_.options(), api_.authority(), api_.pacer(/*small=*/false), around_.config.consul->dns);
     return *dns_;
   }
 

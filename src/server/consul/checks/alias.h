@@ -1,7 +1,11 @@
 // Alias checks: as healthy as another node, or a service on it. Called by CheckRunner. Thread rule: the store's.
 #pragma once
 
-#include "coord/consul/store.h"
+#include <map>
+#include <string>
+#include <utility>
+
+#include "coord/consul/instances.h"
 #include "server/consul/checks/probe.h"
 
 namespace quorate::server::consul {
@@ -10,7 +14,20 @@ inline bool IsAlias(const coord::consul::Definition& definition) {
   return !definition.alias_node.empty() || !definition.alias_service.empty();
 }
 
-// `discreet`: who reads the alias may have no right to the words of what it follows.
-Verdict JudgeAlias(const coord::consul::Store& store, const coord::consul::Check& alias, bool discreet);
+// AliasEvaluator computes the status of alias checks from one state of the store. It reads the checks of each followed
+// node or instance once, however many aliases follow it. It must not be used after the next command.
+class AliasEvaluator {
+ public:
+  // `discreet`: who reads the alias may have no right to the words of what it follows.
+  AliasEvaluator(const coord::consul::Store& store, bool discreet) : store_(store), discreet_(discreet) {}
+  Verdict Evaluate(const coord::consul::Check& alias);
+
+ private:
+  const coord::consul::Checks& DecisiveChecks(const std::string& owner, bool without_aliases);
+
+  const coord::consul::Store& store_;
+  const bool discreet_;
+  std::map<std::pair<std::string, bool>, coord::consul::Checks> decisive_;
+};
 
 }  // namespace quorate::server::consul

@@ -59,9 +59,10 @@ void CheckRunner::Survey(const coord::consul::Store& store) {
   const bool had_targets = std::exchange(has_targets_, false);
   Schedule::Checks share;
   deduced_.clear();
+  AliasEvaluator aliases(store, discreet_);
   for (const Check& check : store.All<Check>()) {
     if (IsAlias(check.definition)) {
-      if (leads_) deduced_[KeyOf(check)] = JudgeAlias(store, check, discreet_);
+      if (leads_) deduced_[KeyOf(check)] = aliases.Evaluate(check);
     } else if (HasTarget(check.definition) && !check.by_agent) {
       has_targets_ = true;
       const Sharing::Duty duty = calls_ ? sharing_.DutyOf(check) : Sharing::Duty::kNone;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "coord/consul/feed.h"
 #include "coord/consul/indexes.h"
 #include "frontend/consul/prepared.h"
 
@@ -13,33 +12,47 @@ namespace {
 namespace dns = frontend::dns;
 using frontend::consul::Resource;
 
-bool AnyCheckIs(const coord::consul::Instance& instance, const char* status) {
-  return std::ranges::any_of(instance.checks, [status](const auto* check) { return check->status == status; });
+coord::consul::CheckMatcher HavingStatus(const char* status) {
+  return coord::consul::CheckMatcher([status](const coord::consul::Check* check) { return check->status == status; });
 }
 
-dns::Host ForDns(const coord::consul::Node& node) {
-  dns::Host host{node.name, node.address};
+// The address of a node is copied for each of its instances. If it is this long, it is no name or address either way.
+constexpr std::size_t kHostAddressBytesMax = 512;
+
+dns::Host ForDns(const coord::consul::Node& node, bool with_meta = true) {
+  dns::Host host{node.name, node.address.substr(0, kHostAddressBytesMax)};
+  if (!with_meta) return host;
   for (const auto& [key, value] : node.meta) host.meta.emplace(key, value);
   return host;
 }
 
-dns::Instance ForDns(const coord::consul::Instance& instance) {
-  const coord::consul::Service& service = *instance.service;
-  const bool warns = AnyCheckIs(instance, coord::consul::kWarning);
-  return {ForDns(*instance.node), service.address, static_cast<std::uint16_t>(service.port),
-          static_cast<std::uint16_t>(warns ? service.weight_warning : service.weight_passing)};
+// `instances` are ordered by node.
+std::vector<dns::Instance> ForDns(const std::vector<coord::consul::Instance>& instances,
+                                  const frontend::consul::Rights& rights) {
+  coord::consul::CheckMatcher warning = HavingStatus(coord::consul::kWarning);
+  const coord::consul::Node* previous = nullptr;
+  std::vector<dns::Instance> found;
+  for (const coord::consul::Instance& instance : instances) {
+    if (!rights.Sees(instance)) continue;
+    const coord::consul::Service& service = *instance.service;
+    const bool first_of_node = std::exchange(previous, instance.node) != instance.node;
+    const std::int64_t weight = warning.Matches(instance) ? service.weight_warning : service.weight_passing;
+    found.push_back({ForDns(*instance.node, first_of_node), service.address, static_cast<std::uint16_t>(service.port),
+                     static_cast<std::uint16_t>(weight)});
+  }
+  return found;
 }
 
 }  // namespace
 
-CatalogDirectory::CatalogDirectory(host::GroupHost& host, frontend::consul::Authority& authority, View view)
-    : host_(host),
+CatalogDirectory::CatalogDirectory(const coord::consul::Feed& feed, frontend::consul::Authority& authority, View view)
+    : feed_(feed),
       authority_(authority),
       view_(std::move(view)),
       no_rights_(std::make_shared<frontend::consul::Rights>(false)) {}
 
 const coord::consul::Store& CatalogDirectory::store() const {
-  return host_.machine().consul().store();
+  return feed_.store();
 }
 
 CatalogDirectory::Rights CatalogDirectory::RightsOf(const std::string& token) const {
@@ -63,14 +76,16 @@ std::optional<dns::Host> CatalogDirectory::FindHost(std::string_view name) {
 }
 
 std::vector<dns::Instance> CatalogDirectory::FindService(std::string_view name, std::string_view tag) {
-  std::vector<dns::Instance> found;
-  for (const coord::consul::Instance& instance : InstancesOf(store(), name)) {
-    if (AnyCheckIs(instance, coord::consul::kCritical)) continue;
-    if (view_.only_passing && AnyCheckIs(instance, coord::consul::kWarning)) continue;
-    if ((tag.empty() || HasTag(*instance.service, tag)) && basis_.rights->Sees(instance))
-      found.push_back(ForDns(instance));
-  }
-  return found;
+  if (!basis_.rights->SeesAnyInstance()) return {};
+  coord::consul::CheckMatcher critical = HavingStatus(coord::consul::kCritical);
+  coord::consul::CheckMatcher warning = HavingStatus(coord::consul::kWarning);
+  coord::consul::TagMatcher tags;
+  if (!tag.empty()) tags.Require(tag);
+  std::vector<coord::consul::Instance> instances = InstancesOf(store(), name);
+  std::erase_if(instances, [&](const coord::consul::Instance& one) {
+    return critical.Matches(one) || (view_.only_passing && warning.Matches(one)) || !tags.Matches(*one.service);
+  });
+  return ForDns(instances, *basis_.rights);
 }
 
 std::optional<dns::Selection> CatalogDirectory::RunQuery(std::string_view name_or_id) {
@@ -82,9 +97,7 @@ std::optional<dns::Selection> CatalogDirectory::RunQuery(std::string_view name_o
     selection.ttl = std::min<std::uint64_t>(*ttl_ns / kNsPerSecond, INT32_MAX);
   }
   const Rights rights = query->token.empty() ? basis_.rights : RightsOf(query->token);
-  for (const coord::consul::Instance& instance : frontend::consul::RunQuery(store(), *query)) {
-    if (rights->Sees(instance)) selection.instances.push_back(ForDns(instance));
-  }
+  if (rights->SeesAnyInstance()) selection.instances = ForDns(frontend::consul::RunQuery(store(), *query), *rights);
   return selection;
 }
 

@@ -4,13 +4,14 @@
 // leader too, as of what was executed here.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 
+#include "coord/consul/feed.h"
 #include "frontend/consul/rights.h"
 #include "frontend/dns/directory.h"
-#include "host/group_host.h"
 
 namespace quorate::server::consul {
 
@@ -20,12 +21,13 @@ class CatalogDirectory final : public frontend::dns::Directory {
     std::string datacenter, own_node;
     std::string token;  // empty: the default one
     bool only_passing = false;
+    std::function<bool()> complete;  // whether this member has caught up since it started
   };
 
-  CatalogDirectory(host::GroupHost& host, frontend::consul::Authority& authority, View view);
+  CatalogDirectory(const coord::consul::Feed& feed, frontend::consul::Authority& authority, View view);
 
   std::uint64_t version() override;
-  bool complete() const override { return host_.present().once(); }
+  bool complete() const override { return view_.complete(); }
   std::string datacenter() const override { return view_.datacenter; }
   std::optional<frontend::dns::Host> FindHost(std::string_view name) override;
   std::vector<frontend::dns::Instance> FindService(std::string_view name, std::string_view tag) override;
@@ -45,7 +47,7 @@ class CatalogDirectory final : public frontend::dns::Directory {
   const coord::consul::Store& store() const;
   Rights RightsOf(const std::string& token) const;
 
-  host::GroupHost& host_;
+  const coord::consul::Feed& feed_;
   frontend::consul::Authority& authority_;
   const View view_;
   const Rights no_rights_;

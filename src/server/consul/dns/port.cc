@@ -1,24 +1,30 @@
 #include "server/consul/dns/port.h"
 
+#include "host/group_host.h"
 #include "server/metrics/exposition.h"
 
 namespace quorate::server::consul {
 
 DnsPort::DnsPort(const Port::Surroundings& around, const frontend::consul::Options& options,
-                 frontend::consul::Authority& authority, const frontend::dns::Settings& settings)
+                 frontend::consul::Authority& authority, frontend::consul::Pacer& pacer,
+                 const frontend::dns::Settings& settings)
     : reactor_(around.reactor),
-      directory_(around.host, authority, {options.datacenter, options.node, settings.token, settings.only_passing}),
+      pacer_(pacer),
+      directory_(around.host.machine().consul(), authority,
+                 {options.datacenter, options.node, settings.token, settings.only_passing,
+                  [&host = around.host] { return host.present().once(); }}),
       responder_(settings, directory_, around.random.Next()) {}
 
 Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
-  const Result<std::uint16_t> port = streams_.emplace_back(reactor_, responder_, connections_max).Listen(address);
+  const Result<std::uint16_t> port =
+      streams_.emplace_back(reactor_, responder_, pacer_, connections_max).Listen(address);
   RETURN_IF_ERROR(port.status());
   address.port = *port;
   return datagrams_.emplace_back(reactor_, responder_).Listen(address);
 }
 
 void DnsPort::Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max) {
-  if (streams_.empty()) streams_.emplace_back(reactor_, responder_, connections_max);
+  if (streams_.empty()) streams_.emplace_back(reactor_, responder_, pacer_, connections_max);
   const Result<HostPort> peer = env::ParseHostPort(stream->peer());
   const std::optional<net::IpAddress> from = net::IpAddress::Parse(peer.ok() ? peer->host : "");
   if (from) streams_.front().Serve(std::move(stream), *from);

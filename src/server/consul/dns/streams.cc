@@ -22,6 +22,7 @@ class Streams::Connection final : public net::StreamEvents,
 
   void Close() {
     const auto self = shared_from_this();
+    closed_ = true;
     Disarm();
     stream_->Close();
     all_.connections_.erase(place_);
@@ -43,7 +44,15 @@ class Streams::Connection final : public net::StreamEvents,
 
   // One answer at a time, so that others have their turns.
   void OnWritable() override {
-    if (output_.empty() && has_question() && !Answer()) return Close();
+    if (!output_.empty() || !has_question()) return Flush();
+    Disarm();  // A connection that waits for the pacer is not idle.
+    all_.pacer_.Run([weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (self != nullptr && !self->closed_) self->Answer() ? self->Flush() : self->Close();
+    });
+  }
+
+  void Flush() {
     const net::IoResult put = stream_->Write(output_);
     if (put.state == net::IoResult::State::kClosed) return Close();
     output_.erase(0, put.bytes);
@@ -76,10 +85,12 @@ class Streams::Connection final : public net::StreamEvents,
   const net::IpAddress from_;
   std::list<std::shared_ptr<Connection>>::iterator place_;
   std::string input_, output_;
+  bool closed_ = false;
 };
 
-Streams::Streams(net::Reactor& reactor, frontend::dns::Responder& responder, std::size_t connections_max)
-    : reactor_(reactor), responder_(responder), connections_max_(connections_max) {
+Streams::Streams(net::Reactor& reactor, frontend::dns::Responder& responder, frontend::consul::Pacer& pacer,
+                 std::size_t connections_max)
+    : reactor_(reactor), responder_(responder), pacer_(pacer), connections_max_(connections_max) {
   const auto take = [this](net::Acceptor::Protocol::socket socket) {
     boost::system::error_code gone;
     const auto from = net::IpAddress::OfSocket(*socket.remote_endpoint(gone).data());

@@ -12,6 +12,7 @@
 
 #include "base/result.h"
 #include "env/posix/host_port.h"
+#include "frontend/consul/pacer.h"
 #include "frontend/dns/responder.h"
 #include "net/reactor.h"
 #include "net/stream.h"
@@ -24,7 +25,8 @@ namespace quorate::server::consul {
 
 class Streams {
  public:
-  Streams(net::Reactor& reactor, frontend::dns::Responder& responder, std::size_t connections_max);
+  Streams(net::Reactor& reactor, frontend::dns::Responder& responder, frontend::consul::Pacer& pacer,
+          std::size_t connections_max);
   Streams(const Streams&) = delete;
   Streams& operator=(const Streams&) = delete;
   ~Streams();
@@ -37,6 +39,7 @@ class Streams {
 
   net::Reactor& reactor_;
   frontend::dns::Responder& responder_;
+  frontend::consul::Pacer& pacer_;
   const std::size_t connections_max_;
   std::shared_ptr<net::Acceptor> acceptor_;
   std::list<std::shared_ptr<Connection>> connections_;  // the longest idle first

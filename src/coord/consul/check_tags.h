@@ -1,0 +1,29 @@
+// Decides which tags a check of a service stores and shows. Any thread that may read the arguments.
+//
+// As in Consul, a check copies the tags of its service when the check is written. One registration with many tags and
+// many checks would therefore store their product. From kLinkedTagsLevel on, a check does not copy more than
+// kCopiedTagBytesMax. It stores a marker instead, and readers show the current tags of the service.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "coord/consul/operations.h"
+
+namespace quorate::coord::consul {
+
+inline constexpr std::uint32_t kLinkedTagsLevel = 11;
+inline constexpr std::size_t kCopiedTagBytesMax = 4 << 10;
+
+// Returns what a check of `service` stores as its tags at feature level `level`.
+TextList TagsToStore(const Service& service, std::uint32_t level);
+bool HasLinkedTags(const Check& check);
+// Returns the service whose tags `check` shows, or null if the check has its own copy.
+const Service* LinkedService(const Store& store, const Check& check);
+// Returns the tags to show. `service` is the check's service. It may be null if the tags are not linked.
+const TextList& TagsOf(const Check& check, const Service* service);
+
+// Returns how many bytes of tags `operations` would copy into checks below kLinkedTagsLevel.
+std::uint64_t CopiedTagBytes(const Store& store, const Operations& operations);
+
+}  // namespace quorate::coord::consul

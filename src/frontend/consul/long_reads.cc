@@ -1,0 +1,65 @@
+#include "frontend/consul/long_reads.h"
+
+#include <mutex>
+#include <utility>
+
+#include "coord/consul/store.h"
+
+namespace quorate::frontend::consul {
+
+// A renderer can outlive the API and its executor. `owner` is null from then on.
+struct LongReads::ReturnPath {
+  std::mutex mutex;
+  LongReads* owner = nullptr;
+};
+
+LongReads::LongReads(Group& group) : group_(group), return_path_(std::make_shared<ReturnPath>()) {
+  return_path_->owner = this;
+}
+
+LongReads::~LongReads() {
+  const std::lock_guard lock(return_path_->mutex);
+  return_path_->owner = nullptr;
+}
+
+bool LongReads::IsIdle(Lane lane) const {
+  const Queue& queue = queues_.at(static_cast<std::size_t>(lane));
+  return !queue.running && queue.waiting.empty();
+}
+
+void LongReads::Await(Lane lane, std::function<void()> turn) {
+  const bool idle = IsIdle(lane);
+  QueueOf(lane).waiting.push_back(std::move(turn));
+  if (idle) ScheduleNext(lane);
+}
+
+void LongReads::ScheduleNext(Lane lane) {
+  group_.After(0, [this, lane] {
+    Queue& queue = QueueOf(lane);
+    if (queue.running || queue.waiting.empty()) return;
+    const std::function<void()> turn = std::move(queue.waiting.front());
+    queue.waiting.pop_front();
+    turn();
+    if (!queue.running) ScheduleNext(lane);
+  });
+}
+
+void LongReads::Start(Lane lane, Renderer render, std::shared_ptr<const std::atomic<bool>> cancelled, Done done) {
+  QueueOf(lane).running = true;
+  group_.run_in_background(lane, [lane, path = return_path_, pin = group_.store().Pin(), render = std::move(render),
+                                  cancelled = std::move(cancelled), done = std::move(done)]() mutable {
+    auto out = std::make_shared<Output>(cancelled.get());
+    Status status = render(*out);
+    const std::lock_guard lock(path->mutex);
+    if (path->owner == nullptr) return;
+    path->owner->group_.executor.Post(
+        [lane, path, pin = std::move(pin), cancelled, out, status, done = std::move(done)] {
+          if (path->owner == nullptr) return;
+          path->owner->QueueOf(lane).running = false;
+          path->owner->ScheduleNext(lane);
+          done(status, *out);
+        });
+  });
+}
+
+}  // namespace quorate::frontend::consul
