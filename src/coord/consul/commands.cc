@@ -35,7 +35,8 @@ Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& run) 
   if (!operations) return consul::NoSuchOperation();
   if (run.state.fencing.Concerns(run.envelope)) RETURN_IF_ERROR(consul::PassGuards(*operations, run));
   store::Timeline& timeline = *run.state.timeline;
-  consul::Transaction transaction(*run.state.consul, static_cast<consul::Index>(timeline.revision()) + 1, run.now_ns());
+  consul::Transaction transaction(*run.state.consul, static_cast<consul::Index>(timeline.revision()) + 1, run.now_ns(),
+                                  run.state.level.now());
   const consul::Outcome outcome = transaction.Run(*operations);
   if (transaction.taken() != 0)
     run.watches.OnApplied(timeline.LiftRevision(static_cast<Revision>(transaction.taken())), {});

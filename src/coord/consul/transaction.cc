@@ -4,6 +4,7 @@
 #include <type_traits>
 
 #include "base/bug.h"
+#include "coord/consul/check_tags.h"
 
 namespace quorate::coord::consul {
 namespace {
@@ -45,6 +46,10 @@ void Transaction::Touch(const Record& record) {
     Touch(About::kServices);
     Touch(About::kService, record.name);
     Touch(About::kNode, record.node);
+    if (level_ >= kLinkedTagsLevel && !store_.Linked<Check>(By::kTags, KeyOf(record)).empty()) {
+      Touch(About::kChecks);
+      Touch(About::kNodeChecks, record.node);
+    }
   } else if constexpr (std::is_same_v<Record, Check>) {
     Touch(About::kChecks);
     Touch(About::kNodeChecks, record.node);

@@ -20,7 +20,8 @@ namespace quorate::coord::consul {
 
 class Transaction {
  public:
-  Transaction(Store& store, Index index, std::uint64_t now_ns) : store_(store), index_(index), now_ns_(now_ns) {}
+  Transaction(Store& store, Index index, std::uint64_t now_ns, std::uint32_t level)
+      : store_(store), index_(index), now_ns_(now_ns), level_(level) {}
 
   Outcome Run(const Operations& operations);  // once
   Index taken() const { return taken_; }      // 0: none
@@ -102,6 +103,7 @@ class Transaction {
   Index index_;
   Index taken_ = 0;
   const std::uint64_t now_ns_;
+  const std::uint32_t level_;  // the feature level
   std::set<std::string> touched_;
   std::set<std::string> nodes_with_touched_services_;
   Results results_;

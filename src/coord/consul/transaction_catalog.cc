@@ -1,4 +1,5 @@
 // Transaction: nodes, services and checks; events, prepared queries and ACLs.
+#include "coord/consul/check_tags.h"
 #include "coord/consul/transaction.h"
 
 namespace quorate::coord::consul {
@@ -68,7 +69,7 @@ Status Transaction::Set(Check check) {
     const Service* service = store_.Find<Service>(OnNode(check.node, check.service_id));
     if (service == nullptr) return Status::NotFound("Missing service registration");
     check.service_name = service->name;
-    check.service_tags = service->tags;
+    check.service_tags = TagsToStore(*service, level_);
   }
   if (check.id.empty()) return Status::InvalidArgument("failed inserting check: object missing primary index");
   results_.Show(Settle(std::move(check)));
