@@ -2,6 +2,7 @@
 quorate_process_test(consul.back_to_back back_to_back_test.py)
 quorate_protocol_test(consul.members raft members_test.py)
 quorate_process_test(consul.bad_input bad_input_test.py)
+quorate_process_test(consul.large_requests large_requests_test.py)
 quorate_process_test(consul.beyond beyond_test.py)
 quorate_process_test(consul.operating operating_test.py)
 # Debian's Python has python-consul2.

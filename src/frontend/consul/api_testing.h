@@ -1,0 +1,148 @@
+// TestApi runs the API over a real state machine, without sockets or threads. Tests only. Not thread-safe.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "frontend/consul/api.h"
+#include "host/member_testing.h"
+
+namespace quorate::frontend::consul {
+
+struct TestExchange final : net::HttpExchange {
+  void Respond(net::HttpResponse response) override {
+    EXPECT_FALSE(answer) << "answered twice";
+    answer = std::move(response);
+  }
+  void Begin(const net::HttpResponse&) override {}
+  void Write(std::string) override {}
+  void End() override {}
+  std::size_t queued_bytes() const override { return 0; }
+  bool HasRoom(net::AnswerSize) const override { return has_room; }
+  void WhenRoom(net::AnswerSize, std::function<void()> start) override { on_room = std::move(start); }
+  void Reserve(std::size_t bytes) override { reserved += bytes; }
+  std::string peer() const override { return "192.0.2.1:4711"; }
+
+  bool has_room = true;
+  std::size_t reserved = 0;
+  std::function<void()> on_room;
+  std::optional<net::HttpResponse> answer;
+  std::unique_ptr<net::HttpHandler> handler;
+};
+
+class TestApi {
+ public:
+  static constexpr char kMaster[] = "master";
+
+  // ACLs are enabled, and deny by default.
+  explicit TestApi(std::uint32_t level = coord::kFeatureLevelMax) : member(level) { member.executor.RunDue(); }
+
+  const Store& store() const { return member.machine->consul().store(); }
+  // Applies `operations` as a log entry.
+  Outcome Apply(const Operations& operations) {
+    const auto outcome = member.group.Execute(coord::EncodeCommand({{}, CommandOf(operations)}));
+    return OutcomeOf(std::get<coord::ConsulChanged>(static_cast<coord::CommandOutcome&>(*outcome).body));
+  }
+  // Starts a request. `line` is the method, a space, and the target after "/v1/".
+  void Open(TestExchange* exchange, const std::string& line, std::string body = {},
+            const std::string& token = kMaster) {
+    const std::size_t space = line.find(' ');
+    net::HttpRequest request{
+        line.substr(0, space), "/v1/" + line.substr(space + 1), std::move(body), {{"x-consul-token", token}}};
+    exchange->handler = api.OpenHttp(request, *exchange);
+  }
+  // Runs the event loop and the background tasks until both are idle.
+  void Settle() {
+    for (member.executor.RunDue(); !background.empty(); member.executor.RunDue()) RunBackgroundTask();
+  }
+  void RunBackgroundTask() {
+    const std::function<void()> task = std::move(background.front());
+    background.pop_front();
+    task();
+  }
+  // Returns status 0 if the request got no answer.
+  net::HttpResponse Ask(const std::string& line, std::string body = {}, const std::string& token = kMaster) {
+    TestExchange exchange;
+    Open(&exchange, line, std::move(body), token);
+    Settle();
+    return std::move(exchange.answer).value_or(net::HttpResponse{0});
+  }
+
+  struct SteppingClock final : env::Clock {
+    std::uint64_t MonotonicNs() const override { return now_ns += step_ns; }
+    std::int64_t WallNs() const override { return 0; }
+    mutable std::uint64_t now_ns = 0;
+    std::uint64_t step_ns = 0;  // added at each reading
+  };
+  struct CountingRandom final : env::Random {
+    std::uint64_t Next() override { return ++draws * 0x9e3779b97f4a7c15; }
+    std::uint64_t draws = 0;
+  };
+
+  host::TestMember member;
+  host::GroupBackend backend{WithoutQuota(),
+                             member.group,
+                             *member.machine,
+                             member.present,
+                             member.executor,
+                             member.clock,
+                             member.surroundings.troubles,
+                             member.guards,
+                             member.downloads};
+  SteppingClock clock;
+  CountingRandom random;
+  std::deque<std::function<void()>> background;
+  Api api{WithAcls(),
+          {.backend = backend,
+           .feed = member.machine->consul(),
+           .executor = member.executor,
+           .clock = clock,
+           .random = random,
+           .run_in_background = [this](Lane, std::function<void()> task) { background.push_back(std::move(task)); }}};
+
+ private:
+  static Options WithAcls() {
+    Options options;
+    options.node = "n1";
+    options.txn_operations_max = 65'536;
+    options.acl.enabled = true;
+    options.acl.allow = false;
+    options.acl.master_token = kMaster;
+    return options;
+  }
+  static host::HostOptions WithoutQuota() {
+    host::HostOptions options = host::OptionsOfThree();
+    options.quota_bytes = std::int64_t{1} << 40;
+    return options;
+  }
+};
+
+// Returns `count` copies of `pattern`, in which # stands for the number of the copy.
+inline Texts Numbered(std::size_t count, std::string_view pattern) {
+  Texts texts(count);
+  for (std::size_t number = 0; number < count; ++number) {
+    for (const char letter : pattern) letter == '#' ? texts[number] += std::to_string(number) : texts[number] += letter;
+  }
+  return texts;
+}
+
+inline std::string Repeated(std::size_t count, std::string_view pattern, std::string_view separator = ",") {
+  std::string joined;
+  for (const std::string& text : Numbered(count, pattern)) joined.append(joined.empty() ? "" : separator).append(text);
+  return joined;
+}
+
+// Returns metadata with `count` pairs, sorted by name.
+inline Pairs NumberedPairs(std::size_t count) {
+  Pairs pairs;
+  for (std::string& name : Numbered(count, "m#")) pairs.push_back({std::move(name), "v"});
+  std::ranges::sort(pairs, {}, &Pair::name);
+  return pairs;
+}
+
+}  // namespace quorate::frontend::consul

@@ -1,0 +1,236 @@
+// Tests of what keeps large requests from holding the event loop, and of the limits that remain.
+#include <gmock/gmock.h>
+
+#include <list>
+
+#include "coord/consul/check_tags.h"
+#include "coord/consul/indexes.h"
+#include "frontend/consul/api_testing.h"
+#include "frontend/consul/prepared.h"
+
+namespace quorate::frontend::consul {
+namespace {
+
+using testing::HasSubstr;
+
+constexpr char kLongList[] = "GET kv/big/?recurse";
+constexpr char kSlowFilter[] = "GET catalog/nodes?filter=Address+matches+`(.%3F){300}z`";
+
+class ConsulLongReadTest : public testing::Test {
+ protected:
+  ConsulLongReadTest() {
+    for (const std::string& key : Numbered(5, "big/#")) Set(key, std::string(400'000, '\0'));
+    world.Apply({Op(Verb::kSet, Node{.name = "slow", .address = std::string(500, 'a') + "z"})});
+  }
+  void Set(const std::string& key, std::string value) { world.Apply({Op(Verb::kSet, Entry{key, std::move(value)})}); }
+  TestExchange& Open(const std::string& line, std::string body = {}) {
+    world.Open(&exchanges.emplace_back(), line, std::move(body));
+    world.member.executor.RunDue();
+    return exchanges.back();
+  }
+  std::ptrdiff_t Answered() const {
+    return std::ranges::count_if(exchanges, [](const TestExchange& one) { return one.answer.has_value(); });
+  }
+
+  TestApi world;
+  std::list<TestExchange> exchanges;
+};
+
+TEST_F(ConsulLongReadTest, ListShowsTheStateAtItsStartAlthoughTheRecordsAreReplaced) {
+  const net::HttpResponse before = world.Ask(kLongList);
+  const TestExchange& list = Open(kLongList);
+  ASSERT_EQ(world.background.size(), 1U);
+  Set("big/0", "changed");
+  world.Apply({Op(Verb::kDeleteTree, Entry{"big/"})});
+  for (const std::string& key : Numbered(5, "big/#")) Set(key, std::string(400'000, 'x'));  // reuses freed memory
+  world.Settle();
+  EXPECT_TRUE(list.answer->body == before.body);
+  EXPECT_EQ(list.answer->headers, before.headers);
+}
+
+TEST_F(ConsulLongReadTest, RendererMayOutliveTheApiAndTheStore) {
+  auto other = std::make_unique<TestApi>();
+  other->Apply({Op(Verb::kSet, Entry{"big/0", std::string(3 << 20, 'x')})});
+  TestExchange exchange;
+  other->Open(&exchange, kLongList);
+  other->member.executor.RunDue();
+  ASSERT_EQ(other->background.size(), 1U);
+  const std::function<void()> task = std::move(other->background.front());
+  exchange.handler.reset();
+  other.reset();
+  task();
+  EXPECT_FALSE(exchange.answer);
+}
+
+TEST_F(ConsulLongReadTest, ListsRunOneAtATimeAndPatternsDoNotDelayThem) {
+  const TestExchange& slow = Open(kSlowFilter);
+  ASSERT_EQ(world.background.size(), 1U);
+  const std::function<void()> matching = std::move(world.background.front());
+  world.background.clear();
+  for (int client = 0; client < 3; ++client) Open(kLongList);
+  EXPECT_EQ(world.background.size(), 1U);
+  world.Settle();
+  EXPECT_EQ(Answered(), 3);
+  matching();
+  world.Settle();
+  EXPECT_THAT(slow.answer->body, HasSubstr(R"("Node":"slow")"));
+}
+
+TEST_F(ConsulLongReadTest, ClientsThatLeaveOrHaveNoSpaceDoNotBlockTheLane) {
+  TestExchange &running = Open(kLongList), &queued = Open(kLongList), &starved = Open(kLongList);
+  const TestExchange& last = Open(kLongList);
+  running.handler.reset();
+  queued.handler.reset();
+  starved.has_room = false;
+  world.Settle();
+  EXPECT_EQ(Answered(), 1);
+  starved.has_room = true;
+  starved.on_room();
+  world.Settle();
+  EXPECT_TRUE(starved.answer->body == last.answer->body);
+}
+
+TEST_F(ConsulLongReadTest, TransactionThatWaitsForTheLaneIsAppliedOnce) {
+  Open(kLongList);
+  const int proposals = world.member.group.proposals;
+  const TestExchange& txn =
+      Open("PUT txn", R"([{"KV":{"Verb":"cas","Key":"new"}},{"KV":{"Verb":"get-tree","Key":"big"}}])");
+  EXPECT_FALSE(txn.answer);
+  world.Settle();
+  EXPECT_EQ(txn.answer->status, 200);
+  EXPECT_THAT(txn.answer->body, HasSubstr("big/4"));
+  EXPECT_EQ(world.member.group.proposals, proposals + 1);
+}
+
+TEST_F(ConsulLongReadTest, TransactionThatReadsMuchIsProposedOnlyWithSpaceForItsAnswer) {
+  const int proposals = world.member.group.proposals;
+  TestExchange txn;
+  txn.has_room = false;
+  world.Open(&txn, "PUT txn", R"([{"KV":{"Verb":"set","Key":"new"}},{"KV":{"Verb":"get-tree","Key":"big"}}])");
+  world.Settle();
+  ASSERT_EQ(world.member.group.proposals, proposals);
+  txn.has_room = true;
+  txn.on_room();
+  EXPECT_GE(txn.reserved, 2'000'000U);
+  txn.has_room = false;  // Its own reservation may have filled the port.
+  world.Settle();
+  ASSERT_TRUE(txn.answer);
+  EXPECT_THAT(txn.answer->body, HasSubstr("big/4"));
+}
+
+TEST_F(ConsulLongReadTest, EventFiredWhileTheListIsBuiltIsNotMissed) {
+  world.Apply({Op(Verb::kSet, Event{"1", "old", "", std::string(300, 'x')})});
+  const TestExchange& list = Open("GET event/list?index=1");
+  ASSERT_EQ(world.background.size(), 1U);
+  world.Apply({Op(Verb::kSet, Event{"2", "new"})});
+  world.Settle();
+  ASSERT_TRUE(list.answer);
+  EXPECT_THAT(list.answer->body, HasSubstr(R"("Name":"new")"));
+}
+
+TEST_F(ConsulLongReadTest, LongInvalidPatternIsStillRefused) {
+  const net::HttpResponse answer = world.Ask("GET catalog/nodes?filter=Node+matches+`(" + std::string(300, 'a') + "`");
+  EXPECT_EQ(answer.status, 500);
+  EXPECT_THAT(answer.body, HasSubstr("Failed to compile regular expression"));
+}
+
+TEST_F(ConsulLongReadTest, BurstOfListsYieldsToTheLoopAndToSmallRequests) {
+  world.clock.step_ns = 1'000'000;
+  for (int client = 0; client < 100; ++client) world.Open(&exchanges.emplace_back(), "GET kv/?keys&stale");
+  TestExchange small;
+  world.Open(&small, "GET kv/absent?stale");
+  EXPECT_TRUE(small.answer);
+  for (std::ptrdiff_t before = 0; before < 100; world.member.executor.RunFirst()) {
+    ASSERT_LE(Answered() - std::exchange(before, Answered()), 5);
+  }
+}
+
+TEST(ConsulWaitsTest, PrefixQueryIsWokenByEachChangeOfTheSameKey) {
+  TestApi world;
+  TestExchange unrelated;
+  world.Open(&unrelated, "GET kv/z?keys&index=999");
+  for (const std::string& value : Numbered(2, "#")) {
+    TestExchange query;
+    world.Open(&query, "GET kv/a/?keys&index=" + std::to_string(world.member.machine->revision()));
+    world.Settle();
+    EXPECT_FALSE(query.answer);
+    world.Apply({Op(Verb::kSet, Entry{"a", value}), Op(Verb::kSet, Entry{"a/b", value})});
+    world.Settle();
+    EXPECT_TRUE(query.answer);
+  }
+}
+
+std::string RegistrationWithTag(const std::string& tag, std::size_t checks) {
+  return R"({"Name":"fat","Tags":[")" + tag + R"("],"Checks":[)" + Repeated(checks, R"({"CheckID":"c#","TTL":"1h"})") +
+         "]}";
+}
+
+TEST(ConsulTagsTest, ChecksOfAServiceWithLargeTagsShowItsCurrentTagsEverywhere) {
+  TestApi world;
+  const std::string large(kCopiedTagBytesMax, 'x');
+  ASSERT_EQ(world.Ask("PUT agent/service/register", RegistrationWithTag(large, 1)).status, 200);
+  EXPECT_TRUE(HasLinkedTags(*world.store().Find<Check>(OnNode("n1", "c0"))));
+  for (const std::string& tag : {large, std::string("small")}) {
+    const std::string shown = R"("ServiceTags":[")" + tag + "\"]";
+    for (const char* path : {"health/service/fat?filter=Checks.ServiceTags+is+not+empty", "health/checks/fat",
+                             "health/node/n1", "health/state/any", "agent/checks", "agent/health/service/id/fat"}) {
+      EXPECT_THAT(world.Ask(std::string("GET ") + path).body, HasSubstr(shown)) << path;
+    }
+    EXPECT_THAT(world.Ask("PUT txn", R"([{"Check":{"Verb":"get","Check":{"Node":"n1","CheckID":"c0"}}}])").body,
+                HasSubstr(shown));
+    world.Apply({Op(Verb::kSet, Service{"n1", "fat", "fat", {"small"}})});
+    for (const std::string& topic : {TopicOf(About::kChecks), TopicOf(About::kNodeChecks, "n1")})
+      EXPECT_EQ(IndexOf(world.store(), topic), IndexOf(world.store(), TopicOf(About::kServices)));
+  }
+}
+
+TEST(ConsulTagsTest, BelowTheLevelALargeProductIsRefusedBeforeItIsProposed) {
+  TestApi world(kLinkedTagsLevel - 1);
+  const std::string large(100'000, 'x');
+  EXPECT_EQ(world.Ask("PUT agent/service/register", RegistrationWithTag(large, 2)).status, 200);
+  EXPECT_FALSE(HasLinkedTags(*world.store().Find<Check>(OnNode("n1", "c0"))));
+  const int proposals = world.member.group.proposals;
+  EXPECT_EQ(world.Ask("PUT agent/service/register", RegistrationWithTag(large, 50)).status, 413);
+  const std::string checks =
+      Repeated(50, R"({"Check":{"Verb":"set","Check":{"Node":"n1","Name":"#","ServiceID":"fat"}}})");
+  EXPECT_EQ(world.Ask("PUT txn", "[" + checks + "]").status, 413);
+  EXPECT_EQ(world.member.group.proposals, proposals);
+}
+
+TEST(ConsulTagsTest, OverlongLengthPrefixIsStoredInItsShortestForm) {
+  Packed packed = Pack(Service{.tags = {"tag"}});
+  const std::string shortest = packed.bytes;
+  packed.bytes.replace(packed.bytes.find("\x03tag"), 1, std::string("\x83\x00", 2));
+  EXPECT_EQ(Pack(Unpack<Service>(packed).value()).bytes, shortest);
+}
+
+TEST(ConsulLimitsTest, FailuresThatQuoteALargeRecordStopTheList) {
+  TestApi world;
+  world.Apply({Op(Verb::kSet, Node{"n", "id", std::string(1 << 20, 'a')}),
+               Op(Verb::kSet, Check{"n", kSerfHealth, "", kPassing})});
+  EXPECT_EQ(world.Apply(Operations(1'000, Op(Verb::kSet, Node{"n", "other"}))).failures.size(), 65U);
+}
+
+TEST(ConsulLimitsTest, TemplateIsRefusedIfItCouldGrowBeyondItsLimit) {
+  PreparedQuery query{.template_type = "name_prefix_match", .service = Repeated(1'024, "${name.full}", "")};
+  const std::string longest(kNameBytesMax, 'n');
+  EXPECT_TRUE(CheckTemplate(query).ok());
+  EXPECT_TRUE(FillTemplate(query, longest).ok());
+  query.near = "${name.full}";
+  EXPECT_THAT(CheckTemplate(query).message(), HasSubstr("1,024 placeholders"));
+  EXPECT_TRUE(FillTemplate(query, "short").ok());  // An earlier version may have stored it.
+  EXPECT_THAT(FillTemplate(query, longest).status().message(), HasSubstr("at most 1 MiB"));
+}
+
+TEST(ConsulLimitsTest, TemplateIsRefusedIfItsRegexpIsTooComplex) {
+  const auto accepts = [](std::string regexp) {
+    return CheckTemplate({.template_type = "name_prefix_match", .regexp = std::move(regexp)}).ok();
+  };
+  EXPECT_TRUE(accepts(R"(^geo-db-(.{1,63})-([a-z0-9-]{1,63})\.([^\-]+?)$)"));
+  EXPECT_FALSE(accepts("(.?){900}"));
+  EXPECT_FALSE(accepts(Repeated(33, "(a)")));
+  EXPECT_FALSE(accepts(std::string(513, 'a')));
+}
+
+}  // namespace
+}  // namespace quorate::frontend::consul

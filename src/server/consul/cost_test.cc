@@ -1,0 +1,65 @@
+// Runs DNS lookups and alias checks at sizes N and 10N.
+#include "base/testing/cost.h"
+
+#include "frontend/consul/api_testing.h"
+#include "frontend/dns/zone.h"
+#include "server/consul/checks/alias.h"
+#include "server/consul/dns/catalog.h"
+
+namespace quorate::server::consul {
+namespace {
+
+namespace state = coord::consul;
+using frontend::consul::TestApi;
+
+// The node "big" has n pairs of metadata, n checks and n instances of "web".
+void AddBigNode(std::size_t n, TestApi* world) {
+  using state::Verb;
+  const state::Pairs meta = frontend::consul::NumberedPairs(n);
+  state::Operations all{
+      Op(Verb::kSet, state::Node{.name = "big", .address = "192.0.2.7", .meta = meta}),
+      Op(Verb::kSet, state::PreparedQuery{.id = "id", .name = "q", .service = "web", .node_meta = meta})};
+  for (const std::string& id : frontend::consul::Numbered(n, "#")) {
+    all.push_back(Op(Verb::kSet, state::Service{"big", id, "web", {"tag"}}));
+    all.push_back(Op(Verb::kSet, state::Check{"big", id, id, state::kWarning}));
+  }
+  ASSERT_TRUE(world->Apply(all).failures.empty());
+}
+
+TEST(ConsulDnsCostTest, LookupCostsInProportionToTheCatalog) {
+  using frontend::dns::Type;
+  for (const auto& [name, type] : {std::pair("tag.web.service.consul", Type::kSrv),
+                                   {"web.service.consul", Type::kTxt},
+                                   {"q.query.consul", Type::kA},
+                                   {"big.node.consul", Type::kAny},
+                                   {"7.2.0.192.in-addr.arpa", Type::kPtr}}) {
+    EXPECT_TRUE(CostGrowsLinearly(50, [name = name, type = type](std::size_t n) {
+      TestApi world;
+      AddBigNode(n, &world);
+      CatalogDirectory directory(world.member.machine->consul(), world.api.authority(),
+                                 {"dc1", "n1", TestApi::kMaster, false, [] { return true; }});
+      directory.version();
+      return MeasureCost([&] {
+        const auto records = frontend::dns::LookUp(*frontend::dns::EncodeName(name), type, {}, directory);
+        EXPECT_GE(records.answers.size(), type == Type::kTxt ? n : 1);
+      });
+    })) << name;
+  }
+}
+
+TEST(ConsulAliasCostTest, ManyAliasesOfManyChecksCostInProportionToTheirSum) {
+  EXPECT_TRUE(CostGrowsLinearly(50, [](std::size_t n) {
+    TestApi world;
+    AddBigNode(n, &world);
+    const std::string last = std::ranges::max(frontend::consul::Numbered(n, "#"));
+    const state::Check alias{.node = "n1", .id = "alias", .definition = {.alias_node = "big"}};
+    return MeasureCost([&] {
+      AliasEvaluator aliases(world.store(), false);
+      for (std::size_t at = 0; at < n; ++at)
+        EXPECT_EQ(aliases.Evaluate(alias), (Verdict{state::kWarning, "Aliased check \"" + last + "\" failing: "}));
+    });
+  }));
+}
+
+}  // namespace
+}  // namespace quorate::server::consul
