@@ -39,6 +39,8 @@ class GroupBackend final : public coord::MachineBackend {
   void set_quota_bytes(std::int64_t bytes) { quota_bytes_ = bytes; }
   bool asleep() const { return group_.asleep(); }
   bool Leads() const;
+  const replica::Group& group() const { return group_; }
+  std::set<ReplicaId> Linked() const { return guards_.Linked(); }
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
   // For the requests that wait for transactions across spaces.

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "consensus/quorum/quorum.h"
+#include "coord/znode/tree.h"
 
 namespace quorate::host {
 namespace {
@@ -57,17 +58,27 @@ void Housekeeping::ScheduleTick() {
 void Housekeeping::Tick() {
   dozing_ = false;
   PumpWatches();  // what a failed read left waiting
+  ObserveMembers();
   ProposeDue();
   Publish();
   chores_();
   ScheduleTick();
 }
 
+void Housekeeping::ObserveMembers() {
+  if (!backend_.Leads() || backend_.machine().znodes().tree().sessions().empty()) return grace_.reset();
+  if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>();
+  grace_->Observe(backend_.group(), backend_.Linked(), clock_.MonotonicNs());
+}
+
 // One round at a time: a leader that cannot get its commands decided must not pile up more of the same. What was
 // decided may have been a part only, as of many leases that end at once: the next follows soon, not with the next tick.
 void Housekeeping::ProposeDue() {
   if (due_in_flight_ > 0) return;
-  for (coord::Command& command : backend_.machine().Due(clock_.MonotonicNs())) {
+  const std::uint64_t now_ns = clock_.MonotonicNs();
+  std::vector<coord::Command> due = backend_.machine().Due(now_ns);
+  if (grace_ != nullptr) grace_->Adjust(backend_.machine().znodes(), now_ns, &due);
+  for (coord::Command& command : due) {
     ++due_in_flight_;
     backend_.Propose({}, std::move(command),
                      [this, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::CommandOutcome>& outcome) {

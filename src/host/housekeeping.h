@@ -12,6 +12,7 @@
 #include "env/executor.h"
 #include "host/group_backend.h"
 #include "host/options.h"
+#include "host/session_grace.h"
 #include "members/present.h"
 
 namespace quorate::host {
@@ -33,6 +34,7 @@ class Housekeeping {
  private:
   void ScheduleTick();
   void Tick();
+  void ObserveMembers();
   void ProposeDue();
   void Publish();
   void PumpWatches();
@@ -46,6 +48,7 @@ class Housekeeping {
   const members::Present& present_;
   env::Executor& executor_;
   const env::Clock& clock_;
+  std::unique_ptr<SessionGrace> grace_;  // null unless this member leads a group with ZooKeeper sessions
   env::TimerId timer_ = 0;
   bool dozing_ = false;  // the timer is the long one
   bool publishing_ = false;

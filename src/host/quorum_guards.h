@@ -27,6 +27,8 @@ class QuorumGuards {
   // For a rise of the feature level that names no members, as a person's does.
   void CheckRisesBy(std::function<Status(std::uint32_t level)> check) { check_rise_ = std::move(check); }
 
+  std::set<ReplicaId> Linked() const { return surroundings_.linked(); }
+
   // Ok for every other command that changes no members.
   Status Check(const coord::CommandBody& body) const;
 

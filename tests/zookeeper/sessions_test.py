@@ -137,6 +137,21 @@ def a_session_does_not_end_before_its_time_out_under_the_same_leader_or_the_next
             assert time.monotonic() - client.renewed >= 2, "it ended early"
 
 
+@ours
+def a_session_does_not_end_early_when_its_member_dies_right_after_an_answer():
+    with ensemble(3, SETTINGS) as servers:
+        leader, follower, _ = servers.leader_first()
+        watcher, client = leader.connect(), short_lived(follower, "/mine", 1500)
+        time.sleep(0.5)  # The ping then moves the deadline by a third of the timeout.
+        sent = time.monotonic()
+        with contextlib.suppress(zk.Closed):  # if the machine stalled for the whole timeout
+            client.ok(zk.ping())
+            client.renewed = sent
+        follower.kill()
+        wait_gone(watcher, "/mine")
+        assert time.monotonic() - client.renewed >= 1.5, "it ended early"
+
+
 def pipelines_are_answered_in_order():
     with ensemble(3, SETTINGS) as servers:
         for member in servers.members:
@@ -433,6 +448,7 @@ if __name__ == "__main__":
          a_session_that_is_gone_is_reported_as_expired,
          reads_and_pings_through_followers_keep_a_session_alive,
          a_session_does_not_end_before_its_time_out_under_the_same_leader_or_the_next,
+         a_session_does_not_end_early_when_its_member_dies_right_after_an_answer,
          pipelines_are_answered_in_order,
          an_event_comes_before_any_answer_that_shows_its_effect,
          an_unknown_outcome_closes_the_connection,

@@ -49,6 +49,7 @@ class ZnodeFeed {
   const ZnodeTree& tree() const;                                  // not to be kept
   Revision revision() const;
   std::optional<std::uint64_t> LastSequence(SessionId session) const;  // empty: no such session
+  std::optional<std::uint64_t> TimeoutMs(SessionId session) const;     // empty unless it is a ZooKeeper session
 
   // For the machine.
   void Note(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const Acl>& acl) {

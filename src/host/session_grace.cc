@@ -1,0 +1,55 @@
+#include "host/session_grace.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "coord/session/expiry.h"
+
+namespace quorate::host {
+namespace {
+
+constexpr std::size_t kTicksToAcknowledge = 3;
+constexpr std::uint64_t kGraceNsPerMs = 1'000'000;
+
+}  // namespace
+
+void SessionGrace::Observe(const replica::Group& group, const std::set<ReplicaId>& linked, std::uint64_t now_ns) {
+  recent_commits_.push_back(group.decided());
+  if (recent_commits_.size() > kTicksToAcknowledge + 1) recent_commits_.erase(recent_commits_.begin());
+  const LogIndex expected = recent_commits_.size() > kTicksToAcknowledge ? recent_commits_.front() : LogIndex();
+  std::set<ReplicaId> in_contact;
+  for (const auto& [id, progress] : group.progress()) {
+    if (linked.contains(id) && progress.match >= expected) in_contact.insert(id);
+  }
+  if (!std::ranges::includes(in_contact, in_contact_)) lost_ns_ = now_ns;
+  in_contact_ = std::move(in_contact);
+}
+
+void SessionGrace::Adjust(const coord::ZnodeFeed& znodes, std::uint64_t now_ns, std::vector<coord::Command>* due) {
+  if (!lost_ns_) return;
+  // A command that becomes empty is still proposed, because the next batch of expiries follows its outcome.
+  for (coord::Command& command : *due) {
+    auto* expire = std::get_if<coord::ExpireRequest>(&command.body);
+    if (expire != nullptr) std::erase_if(expire->leases, [&](std::int64_t id) { return Postpone(znodes, id, now_ns); });
+  }
+  coord::ExpireRequest over;  // Apply skips the sessions that were renewed in the meantime.
+  while (!postponed_until_.empty() && postponed_until_.begin()->first <= now_ns &&
+         over.leases.size() < coord::Expiry::kLeasesMax) {
+    over.leases.push_back(postponed_until_.extract(postponed_until_.begin()).value().second);
+    postponed_.erase(over.leases.back());
+  }
+  if (!over.leases.empty()) due->push_back({{}, std::move(over)});
+}
+
+bool SessionGrace::Postpone(const coord::ZnodeFeed& znodes, std::int64_t id, std::uint64_t now_ns) {
+  if (postponed_.contains(id)) return true;
+  const std::optional<std::uint64_t> timeout_ms = znodes.TimeoutMs(SessionId(static_cast<std::uint64_t>(id)));
+  if (!timeout_ms) return false;
+  const std::uint64_t until_ns = lost_ns_.value_or(0) + *timeout_ms * kGraceNsPerMs;
+  if (until_ns <= now_ns) return false;
+  postponed_.insert(id);
+  postponed_until_.emplace(until_ns, id);
+  return true;
+}
+
+}  // namespace quorate::host

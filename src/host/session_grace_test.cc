@@ -1,0 +1,57 @@
+#include <gtest/gtest.h>
+
+#include "host/housekeeping.h"
+#include "host/member_testing.h"
+
+namespace quorate::host {
+namespace {
+
+constexpr SessionId kGracedSession(77);
+constexpr ReplicaId kLostMember(3);
+
+// A leader with a ZooKeeper session and a lease. Both have a timeout of 10 s, and nobody renews them.
+struct LeaderWithSessions : TestMember {
+  LeaderWithSessions() {
+    group.peers = {{ReplicaId(2), {}}, {kLostMember, {}}};
+    Begin(coord::OpenZnodeSession{kGracedSession, 10'000, "password"});
+    Begin(coord::LeaseGrantRequest{1, 10});
+  }
+  bool SessionLives() const { return machine->LastSequence(kGracedSession).has_value(); }
+
+  Housekeeping housekeeping{OptionsOfThree(), backend, present, executor, clock, [] {}};
+};
+
+TEST(SessionGraceTest, WithoutALossASessionEndsAtItsDeadline) {
+  LeaderWithSessions leader;
+  leader.Pass(10 * kSecond + kSecond / 2);
+  EXPECT_FALSE(leader.SessionLives());
+}
+
+TEST(SessionGraceTest, AfterALossSessionsLiveOneTimeoutAndLeasesEndAsBefore) {
+  for (const bool silent : {false, true}) {
+    LeaderWithSessions leader;
+    leader.Pass(4 * kSecond);
+    if (silent) {
+      leader.group.peers[ReplicaId(2)].match = leader.group.now.commit = LogIndex(9);
+    } else {
+      leader.linked.erase(kLostMember);
+    }
+    leader.Pass(10 * kSecond);
+    EXPECT_TRUE(leader.SessionLives());
+    EXPECT_TRUE(leader.machine->Leases().empty());
+    leader.Pass(kSecond);
+    EXPECT_FALSE(leader.SessionLives());
+  }
+}
+
+TEST(SessionGraceTest, AMemberThatFailsAgainAndAgainCannotKeepASessionAlive) {
+  LeaderWithSessions leader;
+  for (int second = 0; second < 21; ++second) {
+    if (leader.linked.erase(kLostMember) == 0) leader.linked.insert(kLostMember);
+    leader.Pass(kSecond);
+  }
+  EXPECT_FALSE(leader.SessionLives());
+}
+
+}  // namespace
+}  // namespace quorate::host
