@@ -4,6 +4,7 @@
 #include <charconv>
 #include <map>
 #include <string>
+#include <tuple>
 
 #include "base/bug.h"
 #include "coord/consul/locks.h"
@@ -27,18 +28,46 @@ struct Guarded {
   }
 };
 
+// Written ranges that meet the same guards.
+struct AlikeRanges {
+  std::size_t first = 0;  // its place among the ranges
+  std::size_t count = 0;
+};
+
+// A lease may have a million keys below a prefix that thousands of locks guard. Grouping avoids the product.
+std::vector<AlikeRanges> GroupByGuards(const Guards& guards, const Writes& writes) {
+  std::vector<AlikeRanges> groups;
+  std::map<std::tuple<std::string_view, std::string_view, std::size_t>, std::size_t> places;  // in `groups`
+  for (std::size_t at = 0; at < writes.ranges.size(); ++at) {
+    const auto met = guards.Meeting(writes.ranges[at].first, writes.ranges[at].second);
+    if (met.empty()) continue;
+    // The first prefix, the last one and their number determine all of them.
+    const auto [place, fresh] = places.try_emplace({met.front()->first, met.back()->first, met.size()}, groups.size());
+    if (fresh) groups.push_back({at});
+    ++groups[place->second].count;
+  }
+  return groups;
+}
+
 std::map<std::string_view, Guarded> ByLock(const Guards& guards, const Writes& writes, std::uint32_t level) {
   std::map<std::string_view, Guarded> by_lock;
-  for (std::size_t at = 0; at < writes.ranges.size(); ++at) {
+  for (const auto& [at, count] : GroupByGuards(guards, writes)) {
     const auto& [key, end] = writes.ranges[at];
-    for (const Guards::Met& guard : guards.Meeting(key, end)) {
-      if (level >= kZnodesLevel && guard.prefix.starts_with(kZnodeGuardPrefix)) continue;
-      if (level >= kConsulLevel && guard.prefix.starts_with(consul::kGuardPrefix) != writes.of_consul) continue;
-      Guarded& guarded = by_lock.try_emplace(guard.lock, Guarded{guard, key, end, at}).first->second;
-      if (std::exchange(guarded.last, at) != at) ++guarded.others;
+    for (const Guards::Index::value_type* met : guards.Meeting(key, end)) {
+      const auto& [prefix, locks] = *met;
+      if (level >= kZnodesLevel && prefix.starts_with(kZnodeGuardPrefix)) continue;
+      if (level >= kConsulLevel && prefix.starts_with(consul::kGuardPrefix) != writes.of_consul) continue;
+      for (const std::string& lock : locks) {
+        Guarded& guarded = by_lock.try_emplace(lock, Guarded{{prefix, lock}, key, end, at, count - 1}).first->second;
+        if (std::exchange(guarded.last, at) != at) guarded.others += count;
+      }
     }
   }
   return by_lock;
+}
+
+bool HoldsToWrite(const Ticket& holder) {
+  return holder.mode != LockMode::kShared || QUORATE_BUG(lock_reader_writes);
 }
 
 Revision TokenIn(const Compare& compare) {
@@ -54,11 +83,15 @@ Revision TokenIn(const Compare& compare) {
 Status Fencing::Admit(const Envelope& command, Writes writes) {
   if (writes.ranges.empty()) return {};
   writes.shown.insert(writes.shown.end(), command.fences.begin(), command.fences.end());
+  std::set<std::string_view> writable;
+  for (const Fence& fence : writes.shown) {
+    const Ticket* holder = HolderOf(fence);
+    if (holder != nullptr && HoldsToWrite(*holder)) writable.insert(holder->lock);
+  }
   std::vector<Guarded> forced;
   for (const auto& [lock, guarded] : ByLock(guards_, writes, level_.now())) {
-    Status may = CheckGuard(guarded.guard, writes.shown);
-    if (may.ok()) continue;
-    if (!command.force) return may;
+    if (MayWrite(lock, writable)) continue;
+    if (!command.force) return WhyFenced(guarded.guard, writes.shown);
     forced.push_back(guarded);
   }
   for (const Fence& fence : command.fences) {
@@ -72,14 +105,26 @@ Status Fencing::Admit(const Envelope& command, Writes writes) {
   return {};
 }
 
-bool Fencing::AdmitsZnode(std::string_view path, const std::vector<Fence>& shown) const {
-  return std::ranges::all_of(guards_.Meeting(GuardedKeyOf(path), ""), [&](const Guards::Met& guard) {
-    return !guard.prefix.starts_with(kZnodeGuardPrefix) || CheckGuard(guard, shown).ok();
-  });
+void Fencing::ZnodeWriter::Show(const Ticket& holder) {
+  if (HoldsToWrite(holder)) locks.insert(holder.lock);
 }
 
-Status Fencing::CheckGuard(const Guards::Met& guard, const std::vector<Fence>& shown) const {
-  if (QUORATE_BUG(lock_free_lock_guards_nothing) && CurrentToken(guard.lock) == 0) return {};
+bool Fencing::AdmitsZnode(std::string_view path, ZnodeWriter* writer) const {
+  for (const Guards::Index::value_type* met : guards_.Meeting(GuardedKeyOf(path), "")) {
+    const auto& [prefix, locks] = *met;
+    if (!prefix.starts_with(kZnodeGuardPrefix) || writer->prefixes.contains(prefix)) continue;
+    if (!std::ranges::all_of(locks, [&](const std::string& lock) { return MayWrite(lock, writer->locks); }))
+      return false;
+    writer->prefixes.insert(prefix);
+  }
+  return true;
+}
+
+bool Fencing::MayWrite(std::string_view lock, const std::set<std::string_view>& writable) const {
+  return writable.contains(lock) || (QUORATE_BUG(lock_free_lock_guards_nothing) && CurrentToken(lock) == 0);
+}
+
+Status Fencing::WhyFenced(const Guards::Met& guard, const std::vector<Fence>& shown) const {
   Revision given = 0;
   bool reads = false;
   for (const Fence& fence : shown) {
@@ -89,7 +134,6 @@ Status Fencing::CheckGuard(const Guards::Met& guard, const std::vector<Fence>& s
       if (given == 0) given = fence.granted;
       continue;
     }
-    if (holder != nullptr && (holder->mode != LockMode::kShared || QUORATE_BUG(lock_reader_writes))) return {};
     given = fence.granted;
     reads = holder != nullptr;
   }

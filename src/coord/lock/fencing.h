@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -36,6 +37,15 @@ struct Writes {
 
 class Fencing {
  public:
+  // What one ZooKeeper transaction has proven so far. It keeps views of tickets and guards, which such a transaction
+  // does not change.
+  struct ZnodeWriter {
+    void Show(const Ticket& holder);
+
+    std::set<std::string_view> locks;     // that it may write under
+    std::set<std::string_view> prefixes;  // whose guards it has passed
+  };
+
   Fencing(const Locks& locks, const Guards& guards, Incidents& incidents, const FeatureLevel& level)
       : locks_(locks), guards_(guards), incidents_(incidents), level_(level) {}
 
@@ -46,7 +56,7 @@ class Fencing {
   // Ok: the command must now run.
   Status Admit(const Envelope& command, Writes writes);
   // Rule 2, by the guards of subtrees, which in turn say nothing about keys.
-  bool AdmitsZnode(std::string_view path, const std::vector<Fence>& shown) const;
+  bool AdmitsZnode(std::string_view path, ZnodeWriter* writer) const;
   void OnKeysExpire(const Envelope& command, std::int64_t session, const std::vector<std::string_view>& keys);
 
   // The lock that a compare on [key, end) looks at, if it does at one.
@@ -59,7 +69,8 @@ class Fencing {
  private:
   const Ticket* HolderOf(const Fence& fence) const;
   Revision CurrentToken(std::string_view lock) const;
-  Status CheckGuard(const Guards::Met& guard, const std::vector<Fence>& shown) const;
+  bool MayWrite(std::string_view lock, const std::set<std::string_view>& writable) const;
+  Status WhyFenced(const Guards::Met& guard, const std::vector<Fence>& shown) const;
 
   const Locks& locks_;
   const Guards& guards_;

@@ -46,11 +46,8 @@ bool Guards::Remove(const Guard& guard) {
   return true;
 }
 
-std::vector<Guards::Met> Guards::Meeting(std::string_view key, std::string_view end) const {
-  std::vector<Met> met;
-  const auto add = [&met](const Index::value_type& guards) {
-    for (const std::string& lock : guards.second) met.push_back({guards.first, lock});
-  };
+std::vector<const Guards::Index::value_type*> Guards::Meeting(std::string_view key, std::string_view end) const {
+  std::vector<const Index::value_type*> met;
   const bool open = end == std::string_view("\0", 1);
   if (!end.empty() && !open && end <= key) return met;
   // The prefixes of the first key, longest first: none is longer than what the key shares with the guard before it.
@@ -59,14 +56,14 @@ std::vector<Guards::Met> Guards::Meeting(std::string_view key, std::string_view 
     if (before == locks_.begin()) break;
     const std::string& prefix = (--before)->first;
     if (rest.starts_with(prefix)) {
-      add(*before);
+      met.push_back(&*before);
       rest = rest.substr(0, prefix.size() - 1);
     } else {
       rest = {rest.begin(), std::mismatch(rest.begin(), rest.end(), prefix.begin(), prefix.end()).first};
     }
   }
   if (end.empty() || QUORATE_BUG(lock_range_deletion_unchecked)) return met;
-  for (auto it = locks_.upper_bound(key); it != locks_.end() && (open || it->first < end); ++it) add(*it);
+  for (auto it = locks_.upper_bound(key); it != locks_.end() && (open || it->first < end); ++it) met.push_back(&*it);
   return met;
 }
 

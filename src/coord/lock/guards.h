@@ -31,7 +31,8 @@ class Guards {
 
   bool empty() const { return count_ == 0; }
   // Those that cover a key of [key, end), as in RangeRequest, whether or not that key exists.
-  std::vector<Met> Meeting(std::string_view key, std::string_view end) const;
+  // Each element is a prefix with its locks. The prefixes of `key` come first, from the longest to the shortest.
+  std::vector<const Index::value_type*> Meeting(std::string_view key, std::string_view end) const;
   const Index& prefixes_by_lock() const { return prefixes_; }
 
  private:

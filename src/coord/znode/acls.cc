@@ -1,6 +1,5 @@
 #include "coord/znode/acls.h"
 
-#include <algorithm>
 #include <charconv>
 #include <utility>
 
@@ -18,12 +17,10 @@ std::optional<std::uint32_t> TakeNumber(std::string_view before, std::uint32_t m
   return error == std::errc() && number <= most ? std::optional(number) : std::nullopt;
 }
 
-bool IsMeant(const AclId& shown, const AclId& named) {
-  if (shown.scheme != named.scheme) return false;
-  if (shown.scheme != "ip") return shown.id == named.id || (shown.scheme == "sasl" && shown.id == "super");
-  const std::optional<Subnet> host = Subnet::Parse(shown.id);
-  const std::optional<Subnet> net = Subnet::Parse(named.id);
-  return host && net && ((host->address ^ net->address) & net->mask) == 0;
+template <class Map>
+std::uint32_t PermissionsAt(const Map& permissions, const typename Map::key_type& key) {
+  const auto found = permissions.find(key);
+  return found == permissions.end() ? 0 : found->second;
 }
 
 }  // namespace
@@ -40,13 +37,34 @@ std::optional<Subnet> Subnet::Parse(std::string_view text) {
   return Subnet{address, static_cast<std::uint32_t>(~std::uint64_t{0} << (32 - *bits))};
 }
 
-bool Allows(const Acl& acl, const ZnodeCaller& caller, std::uint32_t permissions) {
-  if (acl.empty() || caller.super) return true;
-  return std::ranges::any_of(acl, [&](const AclEntry& entry) {
-    if ((entry.permissions & permissions) == 0) return false;
-    return (entry.who.scheme == "world" && entry.who.id == "anyone") ||
-           std::ranges::any_of(caller.ids, [&](const AclId& shown) { return IsMeant(shown, entry.who); });
-  });
+IndexedAcl::IndexedAcl(Acl entries) : entries_(std::move(entries)) {
+  for (const auto& [permissions, who] : entries_) {
+    if (who.scheme == "sasl") of_all_sasl_users_ |= permissions;
+    if (who.scheme == "world" && who.id == "anyone") {
+      of_anyone_ |= permissions;
+    } else if (who.scheme != "ip") {
+      by_id_[{who.scheme, who.id}] |= permissions;
+    } else if (const std::optional<Subnet> net = Subnet::Parse(who.id)) {
+      by_subnet_[net->mask][net->address & net->mask] |= permissions;
+    }
+  }
+}
+
+std::uint32_t IndexedAcl::PermissionsOf(const ZnodeCaller& caller) const {
+  if (entries_.empty() || caller.super) return AclEntry::kAll;
+  std::uint32_t permissions = of_anyone_;
+  for (const AclId& shown : caller.ids) permissions |= PermissionsOf(shown);
+  return permissions;
+}
+
+std::uint32_t IndexedAcl::PermissionsOf(const AclId& shown) const {
+  if (shown.scheme == "sasl" && shown.id == "super") return of_all_sasl_users_;
+  if (shown.scheme != "ip") return PermissionsAt(by_id_, {shown.scheme, shown.id});
+  const std::optional<Subnet> host = by_subnet_.empty() ? std::nullopt : Subnet::Parse(shown.id);
+  if (!host) return 0;
+  std::uint32_t permissions = 0;
+  for (const auto& [mask, by_address] : by_subnet_) permissions |= PermissionsAt(by_address, host->address & mask);
+  return permissions;
 }
 
 bool Acls::Load(std::string_view number, std::string_view row) {
@@ -60,7 +78,7 @@ bool Acls::Load(std::string_view number, std::string_view row) {
 void Acls::Add(std::uint64_t number, std::string row, Acl acl) {
   bytes_ += row.size();
   numbers_.emplace(std::move(row), number);
-  lists_[number].acl = std::make_shared<const Acl>(std::move(acl));
+  lists_[number].acl = std::make_shared<const IndexedAcl>(std::move(acl));
 }
 
 std::uint64_t Acls::Intern(const Acl& acl) {
@@ -84,7 +102,7 @@ void Acls::Sweep() {
   for (const std::uint64_t number : std::exchange(perhaps_unused_, {})) {
     const auto list = lists_.find(number);
     if (list == lists_.end() || list->second.uses != 0) continue;
-    const std::string row = EncodeFieldsRow(*list->second.acl);
+    const std::string row = EncodeFieldsRow(list->second.acl->entries());
     tables_.Erase(store::Table::kZnode, RowKey(ZnodeRow::kAcl, OrderedNumber(number)), row);
     bytes_ -= row.size();
     numbers_.erase(row);

@@ -10,8 +10,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "coord/tables.h"
 #include "coord/znode/types.h"
 
@@ -23,8 +25,30 @@ struct Subnet {
   static std::optional<Subnet> Parse(std::string_view text);
 };
 
-// Whether `caller` has one of `permissions`.
-bool Allows(const Acl& acl, const ZnodeCaller& caller, std::uint32_t permissions);
+// An ACL with an index, so that a permission check does not visit every entry. Immutable.
+class IndexedAcl {
+ public:
+  explicit IndexedAcl(Acl entries);
+  IndexedAcl(const IndexedAcl&) = delete;
+  IndexedAcl& operator=(const IndexedAcl&) = delete;
+
+  const Acl& entries() const { return entries_; }
+  bool operator==(const Acl& entries) const { return entries_ == entries; }
+  std::uint32_t PermissionsOf(const ZnodeCaller& caller) const;
+  // Whether `caller` has at least one of `permissions`.
+  bool Allows(const ZnodeCaller& caller, std::uint32_t permissions) const {
+    return (PermissionsOf(caller) & permissions) != 0;
+  }
+
+ private:
+  std::uint32_t PermissionsOf(const AclId& shown) const;
+
+  const Acl entries_;
+  std::uint32_t of_anyone_ = 0;
+  std::uint32_t of_all_sasl_users_ = 0;  // The SASL user "super" matches every entry of that scheme.
+  absl::btree_map<std::pair<std::string_view, std::string_view>, std::uint32_t> by_id_;  // scheme and id, in entries_
+  absl::btree_map<std::uint32_t, absl::btree_map<std::uint32_t, std::uint32_t>> by_subnet_;  // mask, then address
+};
 
 class Acls {
  public:
@@ -34,7 +58,7 @@ class Acls {
   std::uint64_t Intern(const Acl& acl);
   bool Has(std::uint64_t number) const { return number == 0 || lists_.contains(number); }
   // These REQUIRE that it has the number.
-  const std::shared_ptr<const Acl>& Get(std::uint64_t number) const {
+  const std::shared_ptr<const IndexedAcl>& Get(std::uint64_t number) const {
     return number == 0 ? open_ : lists_.at(number).acl;
   }
   void CountUse(std::uint64_t number, int change);
@@ -45,14 +69,14 @@ class Acls {
 
  private:
   struct List {
-    std::shared_ptr<const Acl> acl;
+    std::shared_ptr<const IndexedAcl> acl;
     std::int64_t uses = 0;
   };
 
   void Add(std::uint64_t number, std::string row, Acl acl);
 
   Tables& tables_;
-  const std::shared_ptr<const Acl> open_ = std::make_shared<const Acl>();
+  const std::shared_ptr<const IndexedAcl> open_ = std::make_shared<const IndexedAcl>(Acl());
   std::map<std::uint64_t, List> lists_;
   std::map<std::string, std::uint64_t> numbers_;  // by row
   std::vector<std::uint64_t> perhaps_unused_;

@@ -17,6 +17,7 @@
 namespace quorate::coord {
 
 struct State;
+class IndexedAcl;
 class ZnodeTree;
 
 struct ZnodeEvent {
@@ -28,7 +29,7 @@ struct ZnodeEvent {
   };  // as on the wire
   Type type = Type::kCreated;
   std::string path;
-  std::shared_ptr<const Acl> acl;  // only who may read is told
+  std::shared_ptr<const IndexedAcl> acl;  // only who may read is told
 };
 
 // Of one command, in this order.
@@ -52,7 +53,7 @@ class ZnodeFeed {
   std::optional<std::uint64_t> TimeoutMs(SessionId session) const;     // empty unless it is a ZooKeeper session
 
   // For the machine.
-  void Note(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const Acl>& acl) {
+  void Note(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const IndexedAcl>& acl) {
     if (listener_ != nullptr) events_.push_back({type, std::string(path), acl});
   }
   void NoteDetached(SessionId session) {

@@ -76,7 +76,7 @@ std::uint64_t DigestOfTree(const ZnodeTree& tree) {
     const Znode node = tree.Find(path).value_or(Znode());
     seen.data = node.data;
     seen.null_data = node.null_data;
-    seen.acl = *tree.AclOf(node);
+    seen.acl = tree.AclOf(node)->entries();
     seen.lifetime = node.lifetime;
     seen.ttl_ms = node.ttl_ms;
     seen.stat = tree.StatOf(path, node);

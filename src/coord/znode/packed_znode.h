@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstring>
 #include <memory>
 #include <string_view>
 
@@ -16,9 +17,11 @@ class PackedZnode {
  public:
   struct ByName {
     using is_transparent = void;
-    static std::string_view Of(std::string_view name) { return name; }
-    static std::string_view Of(const PackedZnode& node) { return node.name(); }
-    bool operator()(const auto& a, const auto& b) const { return Of(a) < Of(b); }
+    bool operator()(const PackedZnode& a, const PackedZnode& b) const {
+      return std::strcmp(a.block_.get(), b.block_.get()) < 0;
+    }
+    bool operator()(const PackedZnode& a, std::string_view b) const { return a.NameUpTo(b.size() + 1) < b; }
+    bool operator()(std::string_view a, const PackedZnode& b) const { return a < b.NameUpTo(a.size() + 1); }
   };
 
   PackedZnode() = default;  // none
@@ -47,6 +50,9 @@ class PackedZnode {
 
  private:
   static constexpr std::size_t kSizeBytesMax = 5;  // the shortest row has as many with its size
+
+  // A lookup must not cost the length of a sibling's name, which may have a megabyte.
+  std::string_view NameUpTo(std::size_t bytes) const { return {block_.get(), strnlen(block_.get(), bytes)}; }
 
   mutable std::unique_ptr<char[]> block_;
 };

@@ -25,16 +25,10 @@ std::int64_t Figure(const Znode& node, std::string_view name) {
 }  // namespace
 
 std::string ZnodeQuotas::QuotaOver(std::string_view path) const {
-  std::string deepest;
-  if (tree_.ChildrenOf(kQuotaZnode).empty()) return deepest;
-  for (std::size_t end = 0; end < path.size();) {
-    end = path.find('/', end + 1);
-    const std::string quota = std::string(kQuotaZnode).append(path.substr(0, end));
-    const ZnodeTree::Children& children = tree_.ChildrenOf(quota);
-    if (children.empty()) break;
-    if (children.contains(kLimitsName)) deepest = quota;
-  }
-  return deepest;
+  if (tree_.ChildrenOf(kQuotaZnode).empty()) return {};
+  std::string quota = std::string(kQuotaZnode).append(path);
+  quota.resize(tree_.NearestWithChild(quota, kLimitsName).size());
+  return quota.size() > kQuotaZnode.size() ? quota : "";
 }
 
 bool ZnodeQuotas::WouldExceed(std::string_view path, Use more) const {
@@ -61,10 +55,11 @@ void ZnodeQuotas::Count(std::string_view path, Use more) {
 void ZnodeQuotas::OnCreated(std::string_view path) {
   if (!path.starts_with(kQuotaZnode) || LastPartOf(path) != kStatsName) return;
   const std::string quota(ParentOf(path));
+  const std::string top = quota.substr(kQuotaZnode.size());
   Use use;
-  for (const std::string& counted : tree_.Subtree(quota.substr(kQuotaZnode.size()))) {
-    ++use.count;
-    use.bytes += std::ssize(tree_.Find(counted).value_or(Znode()).data);
+  if (const std::optional<Znode> node = top.empty() ? std::nullopt : tree_.Find(top)) {
+    const Use below = tree_.UsageBelow(top);
+    use = {below.count + 1, below.bytes + std::ssize(node->data)};
   }
   counted_.erase(quota);
   WriteStats(quota, use);

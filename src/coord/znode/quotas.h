@@ -17,9 +17,7 @@ namespace quorate::coord {
 
 class ZnodeQuotas {
  public:
-  struct Use {
-    std::int64_t count = 0, bytes = 0;
-  };
+  using Use = ZnodeTree::Usage;
 
   explicit ZnodeQuotas(ZnodeTree& tree) : tree_(tree) {}
 

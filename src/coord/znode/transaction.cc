@@ -1,10 +1,10 @@
 #include "coord/znode/transaction.h"
 
-#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstdio>
 #include <string>
+#include <utility>
 
 #include "base/bug.h"
 #include "coord/znode/paths.h"
@@ -102,7 +102,8 @@ ZnodeCode ZnodeTransaction::Delete(const WriteZnodes& write, const ZnodeOp& op) 
 
 ZnodeCode ZnodeTransaction::DeleteTree(const WriteZnodes& write, const ZnodeOp& op) {
   if (!IsValidPath(op.path) || IsBuiltIn(op.path)) return ZnodeCode::kBadArguments;
-  if (tree_.Find(op.path) && tree_.CountBelow(op.path) >= op.limit) return ZnodeCode::kNotEmpty;
+  if (tree_.Find(op.path) && std::cmp_greater_equal(tree_.UsageBelow(op.path).count, op.limit))
+    return ZnodeCode::kNotEmpty;
   for (const std::string& path : tree_.Subtree(op.path)) {
     if (const ZnodeCode code = Delete(write, {.path = path}); code != ZnodeCode::kOk) return code;
   }
@@ -182,21 +183,23 @@ ZnodeCode ZnodeTransaction::ShowToken(std::string_view digits) {
   if (std::to_string(token) != digits) return ZnodeCode::kBadArguments;
   const Ticket* holder = run_.state.locks.FindHolder(token);
   if (holder == nullptr) return ZnodeCode::kBadVersion;
-  const Fence fence{.lock = holder->lock, .granted = token};
-  if (std::find(shown_.begin(), shown_.end(), fence) == shown_.end()) shown_.push_back(fence);
+  writer_.Show(*holder);
   return ZnodeCode::kOk;
 }
 
 ZnodeCode ZnodeTransaction::Open(const WriteZnodes& write, std::string_view path, std::uint32_t permission,
-                                 Znode* node) const {
+                                 Znode* node) {
   const std::optional<Znode> found = tree_.Find(path);
   if (!found) return ZnodeCode::kNoNode;
   *node = *found;
-  return Allows(*tree_.AclOf(*node), write.caller, permission) ? ZnodeCode::kOk : ZnodeCode::kNoAuth;
+  if (node->acl == 0) return ZnodeCode::kOk;
+  const auto [known, fresh] = permissions_.try_emplace(node->acl);
+  if (fresh) known->second = tree_.AclOf(*node)->PermissionsOf(write.caller);
+  return (known->second & permission) != 0 ? ZnodeCode::kOk : ZnodeCode::kNoAuth;
 }
 
-bool ZnodeTransaction::IsFenced(std::string_view path) const {
-  return !run_.state.guards.empty() && !run_.state.fencing.AdmitsZnode(path, shown_);
+bool ZnodeTransaction::IsFenced(std::string_view path) {
+  return !run_.state.guards.empty() && !run_.state.fencing.AdmitsZnode(path, &writer_);
 }
 
 void ZnodeTransaction::Stamp(Znode* node) const {

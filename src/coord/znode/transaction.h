@@ -6,8 +6,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string_view>
-#include <vector>
 
 #include "coord/execution.h"
 #include "coord/znode/quotas.h"
@@ -39,8 +39,8 @@ class ZnodeTransaction {
   ZnodeCode ShowToken(std::string_view digits);
 
   // The znode, if the caller has that permission on it.
-  ZnodeCode Open(const WriteZnodes& write, std::string_view path, std::uint32_t permission, Znode* node) const;
-  bool IsFenced(std::string_view path) const;
+  ZnodeCode Open(const WriteZnodes& write, std::string_view path, std::uint32_t permission, Znode* node);
+  bool IsFenced(std::string_view path);
   void Stamp(Znode* node) const;
   void Note(ZnodeEvent::Type type, std::string_view path, const Znode& node);
 
@@ -48,7 +48,8 @@ class ZnodeTransaction {
   ZnodeTree& tree_;
   ZnodeQuotas quotas_;
   const Revision zxid_;
-  std::vector<Fence> shown_;
+  Fencing::ZnodeWriter writer_;
+  std::map<std::uint64_t, std::uint32_t> permissions_;  // of the caller, by the number of the ACL
   bool changed_ = false;
 };
 

@@ -29,7 +29,7 @@ void SetMember(Set* set, typename Set::value_type value, bool member) {
 
 const ZnodeTree::Family& ZnodeTree::FamilyOf(std::string_view path) const {
   const auto found = families_.find(StemOf(path));
-  return found == families_.end() ? no_family_ : found->second;
+  return found == families_.end() ? no_family_ : *found->second;
 }
 
 // That of `path` and all below it, parents first.
@@ -38,16 +38,16 @@ void ZnodeTree::ForEachFamilyFrom(std::string_view path, Visit visit) const {
   visit(path, ChildrenOf(path));
   const std::string prefix = ChildOf(path, "");
   for (auto at = families_.lower_bound(prefix); at != families_.end() && at->first.starts_with(prefix); ++at) {
-    visit(at->first, at->second.children);
+    visit(at->first, at->second->children);
   }
 }
 
 template <class Change>
 void ZnodeTree::ChangeFamily(std::string_view path, Change change) {
   auto found = families_.find(StemOf(path));
-  if (found == families_.end()) found = families_.try_emplace(std::string(StemOf(path))).first;
-  change(found->second);
-  if (!found->second.counts && found->second.children.empty()) families_.erase(found);
+  if (found == families_.end()) found = families_.emplace(StemOf(path), std::make_unique<Family>()).first;
+  change(*found->second);
+  if (!found->second->counts && found->second->children.empty()) families_.erase(found);
 }
 
 ZnodeTree::ZnodeTree(Tables& tables) : tables_(tables), acls_(tables) {
@@ -117,10 +117,18 @@ ZnodeStat ZnodeTree::StatOf(std::string_view path, const Znode& node) const {
           .pzxid = counts.pzxid};
 }
 
-std::uint64_t ZnodeTree::CountBelow(std::string_view path) const {
-  std::uint64_t count = 0;
-  ForEachFamilyFrom(path, [&](std::string_view, const Children& children) { count += children.size(); });
-  return count;
+std::string_view ZnodeTree::NearestWithChild(std::string_view path, std::string_view name) const {
+  // Looking up every prefix would be quadratic in the length of the path.
+  std::vector<std::string_view> prefixes;
+  for (std::size_t end = 0; end < path.size();) prefixes.push_back(path.substr(0, end = path.find('/', end + 1)));
+  auto prefix =
+      std::ranges::partition_point(prefixes, [this](std::string_view one) { return !ChildrenOf(one).empty(); });
+  if (prefix == prefixes.begin()) return {};
+  for (const Family* family = &FamilyOf(*std::prev(prefix)); family->parent != nullptr; family = family->parent) {
+    --prefix;
+    if (family->children.contains(name)) return *prefix;
+  }
+  return {};
 }
 
 std::vector<std::string> ZnodeTree::Subtree(std::string_view path) const {
@@ -144,11 +152,15 @@ std::vector<std::string> ZnodeTree::EphemeralsOf(SessionId session) const {
 
 // ---- changing
 
-void ZnodeTree::Account(std::string_view path, const PackedZnode& packed, int change) {
+void ZnodeTree::Account(std::string_view path, const PackedZnode& packed, int change, Family* siblings) {
   if (!packed) return;
   const Znode node = packed.Unpack();
   size_ += change;
   bytes_ += change * (path.size() + packed.row().size());
+  for (Family* family = siblings; family != nullptr; family = family->parent) {
+    family->below.count += change;
+    family->below.bytes += change * std::ssize(node.data);
+  }
   acls_.CountUse(node.acl, change);
   if (node.lifetime == Lifetime::kTtl) ttl_nodes_ += change;
   if (node.lifetime == Lifetime::kEphemeral) {
@@ -159,24 +171,27 @@ void ZnodeTree::Account(std::string_view path, const PackedZnode& packed, int ch
 }
 
 PackedZnode ZnodeTree::Place(std::string_view path, PackedZnode node) {
-  const auto swap_with = [&](const PackedZnode& there) {
-    Account(path, there, -1);
-    Account(path, node, +1);
+  const auto swap_with = [&](const PackedZnode& there, Family* siblings) {
+    Account(path, there, -1, siblings);
+    Account(path, node, +1, siblings);
     there.Swap(node);
   };
   if (path == "/") {
-    swap_with(root_);
+    swap_with(root_, nullptr);
     return node;
   }
-  ChangeFamily(ParentOf(path), [&](Family& family) {
+  const std::string_view parent = ParentOf(path);
+  ChangeFamily(parent, [&](Family& family) {
+    if (family.children.empty() && parent != "/")
+      family.parent = families_.find(StemOf(ParentOf(parent)))->second.get();
     const std::string_view name = LastPartOf(path);
     const auto at = family.children.lower_bound(name);
-    if (at == family.children.end() || at->name() != name) {
-      Account(path, node, +1);
+    if (at == family.children.end() || PackedZnode::ByName()(name, *at)) {
+      Account(path, node, +1, &family);
       family.children.insert(at, std::exchange(node, {}));
       return;
     }
-    swap_with(*at);
+    swap_with(*at, &family);
     if (!*at) family.children.erase(at);
   });
   return node;

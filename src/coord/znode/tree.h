@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -31,6 +32,10 @@ class ZnodeTree {
   using Paths = absl::btree_set<std::string, std::less<>>;
   using Passwords = absl::btree_map<SessionId, std::string>;
 
+  struct Usage {
+    std::int64_t count = 0, bytes = 0;  // of znodes, and of their data
+  };
+
   explicit ZnodeTree(Tables& tables);  // reads kZnode
 
   // Any bytes may be asked for. "" is the root, too.
@@ -38,8 +43,10 @@ class ZnodeTree {
   const Children& ChildrenOf(std::string_view path) const { return FamilyOf(path).children; }
   ChildCounts CountsOf(std::string_view path, const Znode& node) const;
   ZnodeStat StatOf(std::string_view path, const Znode& node) const;
-  const std::shared_ptr<const Acl>& AclOf(const Znode& node) const { return acls_.Get(node.acl); }
-  std::uint64_t CountBelow(std::string_view path) const;
+  const std::shared_ptr<const IndexedAcl>& AclOf(const Znode& node) const { return acls_.Get(node.acl); }
+  Usage UsageBelow(std::string_view path) const { return FamilyOf(path).below; }
+  // The longest prefix of `path`, other than the root, that is a znode with a child `name`. Empty if there is none.
+  std::string_view NearestWithChild(std::string_view path, std::string_view name) const;
   std::vector<std::string> Subtree(std::string_view path) const;  // children before parents, so `path` last
   std::vector<std::string> EphemeralsOf(SessionId session) const;
 
@@ -71,8 +78,11 @@ class ZnodeTree {
   struct Family {
     std::optional<ChildCounts> counts;
     Children children;
+    Usage below;               // of all descendants
+    Family* parent = nullptr;  // Null for the root. Valid only while there are children.
   };
-  using Families = absl::btree_map<std::string, Family, std::less<>>;  // by StemOf the parent; none is empty
+  using Families =
+      absl::btree_map<std::string, std::unique_ptr<Family>, std::less<>>;  // by StemOf the parent; none is empty
 
   bool Load(std::string_view key, std::string_view row);
   const Family& FamilyOf(std::string_view path) const;
@@ -80,7 +90,7 @@ class ZnodeTree {
   void ForEachFamilyFrom(std::string_view path, Visit visit) const;
   template <class Change>
   void ChangeFamily(std::string_view path, Change change);
-  void Account(std::string_view path, const PackedZnode& packed, int change);
+  void Account(std::string_view path, const PackedZnode& packed, int change, Family* siblings);
   // Each returns what was there. The first changes memory alone.
   PackedZnode Place(std::string_view path, PackedZnode node);
   PackedZnode Exchange(std::string_view path, PackedZnode node);

@@ -42,7 +42,14 @@ struct Znodes : MachineHarness {
     for (const std::string& path : tree().Subtree("/")) {
       const Znode node = tree().Find(path).value_or(Znode());
       out.PutRaw(path + EncodeZnode(node) + EncodeFieldsRow(tree().StatOf(path, node)) +
-                 EncodeFieldsRow(*tree().AclOf(node)));
+                 EncodeFieldsRow(tree().AclOf(node)->entries()));
+      ZnodeTree::Usage walked{-1, -std::ssize(node.data)};
+      for (const std::string& below : tree().Subtree(path)) {
+        ++walked.count;
+        walked.bytes += std::ssize(tree().Find(below).value_or(Znode()).data);
+      }
+      EXPECT_EQ(tree().UsageBelow(path).count, walked.count) << path;
+      EXPECT_EQ(tree().UsageBelow(path).bytes, walked.bytes) << path;
     }
     for (const auto count : {tree().size(), tree().bytes(), tree().ephemerals().size(), tree().mortals().size()})
       out.Put64(count);

@@ -1,6 +1,7 @@
 #include "frontend/zookeeper/connection.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/bug.h"
@@ -22,6 +23,9 @@ constexpr std::uint64_t kQueuedBytes = 512;            // a request, besides its
 constexpr std::uint64_t kPatienceNs = 10'000'000'000;  // for a handshake, and for the last answers to be taken
 constexpr std::size_t kReplyCodeAt = 16;               // behind length, xid and zxid
 constexpr std::int32_t kSyncConnected = 3;
+constexpr std::size_t kSpareOutputBytesMax = 4 << 20;
+// The four-letter words whose answers grow with the connections, watches or ephemerals.
+constexpr std::array<std::string_view, 5> kListingWords = {"cons", "dump", "stat", "wchc", "wchp"};
 
 void Empty(std::string* buffer) {
   buffer->clear();
@@ -65,10 +69,7 @@ std::size_t Connection::TakeFrames(std::string_view bytes) {
   while (rest.size() >= kLengthBytes && !closed()) {
     const auto length = static_cast<std::uint32_t>(JuteReader(rest).Int());
     if (length > service_.options_.request_bytes_max) {
-      const auto& answer_word = service_.hooks_.answer_word;
-      const std::optional<std::string> answer = state_ == State::kNew && answer_word ? answer_word(rest) : std::nullopt;
-      output_ += answer.value_or("");
-      Close(answer ? "" : "it sent no frame of ZooKeeper's, or one larger than jute.maxbuffer");
+      stalled_ = !TakeWord(rest);
       break;
     }
     if (rest.size() < kLengthBytes + length) break;
@@ -81,8 +82,20 @@ std::size_t Connection::TakeFrames(std::string_view bytes) {
   return bytes.size() - rest.size();
 }
 
+bool Connection::TakeWord(std::string_view sent) {
+  const auto& answer_word = service_.hooks_.answer_word;
+  const bool expected = state_ == State::kNew && answer_word;
+  const bool lists = std::ranges::count(kListingWords, sent.substr(0, kLengthBytes)) > 0;
+  if (expected && lists && (awaits_turn_ || !service_.reads_.MayBuild())) return WaitForTurn();
+  const std::optional<std::string> answer = expected ? answer_word(sent) : std::nullopt;
+  if (answer) output_ += *answer;
+  if (answer && lists) service_.reads_.OnBuilt(answer->size());
+  Close(answer ? "" : "it sent no frame of ZooKeeper's, or one larger than jute.maxbuffer");
+  return true;
+}
+
 bool Connection::TakeFrame(std::string_view frame) {
-  if (state_ == State::kWaiting || output().size() >= kOutputFullBytes) return false;
+  if (state_ == State::kWaiting || awaits_turn_ || output().size() >= kOutputFullBytes) return false;
   heard_ns_ = service_.around_.clock.MonotonicNs();
   if (state_ == State::kNew) {
     TakeHello(frame);
@@ -102,17 +115,16 @@ bool Connection::TakeFrame(std::string_view frame) {
 }
 
 bool Connection::TakeRead(const Request& request, std::string_view body) {
-  if (queue_.empty() || QUORATE_BUG(zk_read_overtakes_write)) {
-    AnswerNow(request, body);
-    return true;
-  }
+  if (queue_.empty() || QUORATE_BUG(zk_read_overtakes_write)) return AnswerOrWait(request, body);
   if (queued_reads_ == kQueuedReadsMax || !HasRoom()) return false;
+  if (!long_read_queued_)
+    long_read_queued_ = large_write_queued_ ? ReadsData(request.op) : IsLongRead(asker(), request.op, body);
   Enqueue({.request = request, .bytes = body.size(), .body = std::string(body)});
   return true;
 }
 
 bool Connection::TakeWrite(const Request& request, std::string_view body) {
-  if (!HasRoom()) return false;
+  if (long_read_queued_ || !HasRoom()) return false;
   std::optional<ParsedWrite> write = ParseWrite(request.op, body, identity_, service_.options_);
   if (!write || read_only_) {
     if (queue_.empty()) Reply(request, read_only_ ? Code::kNotReadOnly : Code::kMarshalling);
@@ -120,6 +132,7 @@ bool Connection::TakeWrite(const Request& request, std::string_view body) {
   }
   std::uint64_t bytes = std::max(body.size(), coord::AddsBytes(write->command));
   for (const coord::AclId& shown : write->command.caller.ids) bytes += shown.id.size();
+  large_write_queued_ = large_write_queued_ || bytes > kShortAnswerBytes;
   Propose({.request = request, .bytes = bytes, .parts = std::move(write->parts)}, std::move(write->command));
   return true;
 }
@@ -143,6 +156,7 @@ Connection::Queued Connection::Dequeue() {
   Queued first = std::move(queue_.front());
   queue_.pop_front();
   if (first.sequence == 0) --queued_reads_;
+  if (queue_.empty()) large_write_queued_ = long_read_queued_ = false;
   service_.WriteEnded(kQueuedBytes + first.bytes);
   return first;
 }
@@ -170,32 +184,90 @@ void Connection::OnExecuted(std::uint64_t sequence, const coord::CommandOutcome&
   if (write.request.op == Op::kCloseSession && outcome.status.ok()) return ReplyAndClose(write.request, Code::kOk);
   if (written == nullptr) return Close("a write failed: " + outcome.status.message());
   Reply(write.request, [&](JuteWriter* out) { return AnswerWrite(write.request.op, write.parts, *written, out); });
+  AnswerQueuedReads();
+}
+
+void Connection::AnswerQueuedReads() {
   while (!queue_.empty() && queue_.front().sequence == 0) {
-    if (output().size() > service_.options_.answer_bytes_max) return Close("it asks for more than it reads");
-    const Queued read = Dequeue();
-    AnswerNow(read.request, read.body);
+    const bool write_follows = queued_reads_ < queue_.size();
+    if (write_follows && output().size() > service_.options_.answer_bytes_max)
+      return Close("it asks for more than it reads");
+    Queued read = Dequeue();
+    if (write_follows) {
+      Answer(read.request, read.body, /*may_be_long=*/true);
+    } else if (output().size() >= kOutputFullBytes || !AnswerOrWait(read.request, read.body)) {
+      return ReturnReadsToInput(std::move(read));
+    }
   }
 }
 
-void Connection::AnswerNow(const Request& request, std::string_view body) {
-  Watches& watches = service_.watches_;
-  const Asker asker{service_.options_, service_.around_.feed.tree(), watches, id_, session_, identity_};
+// With no write in flight, these reads can wait like any request that has not been taken yet.
+void Connection::ReturnReadsToInput(Queued first) {
+  std::string frames;
+  JuteWriter out(&frames);
+  for (Queued read = std::move(first);; read = Dequeue()) {
+    const std::size_t frame = out.Later();
+    out.Int(read.request.xid).Int(read.request.op);
+    frames += read.body;
+    out.FillLength(frame);
+    for (std::uint64_t* received : {&traffic_.received, &service_.traffic_.received})
+      *received -= *received > 0 ? 1 : 0;
+    if (queue_.empty()) break;
+  }
+  input_.insert(0, frames);
+  stalled_ = true;
+  CountBuffers();
+}
+
+bool Connection::AnswerOrWait(const Request& request, std::string_view body) {
+  return Answer(request, body, service_.reads_.MayBuild()) || WaitForTurn();
+}
+
+bool Connection::WaitForTurn() {
+  if (!std::exchange(awaits_turn_, true)) service_.reads_.Wait(id_);
+  return false;
+}
+
+void Connection::ResumeReading() {
+  awaits_turn_ = false;
+  Proceed();
+  wake_();
+}
+
+Asker Connection::asker() {
+  return {service_.options_, service_.around_.feed.tree(), service_.watches_, id_, session_, identity_};
+}
+
+bool Connection::Answer(const Request& request, std::string_view body, bool may_be_long) {
   if (request.op == Op::kSetWatches || request.op == Op::kSetWatches2) {
     std::vector<coord::ZnodeEvent> missed;
-    const Code code = RestoreWatches(asker, request.op, body, &missed);
+    const Code code = RestoreWatches(asker(), request.op, body, &missed);
     for (const coord::ZnodeEvent& event : missed) OnEvent(event);
     Reply(request, code);
   } else {
-    Reply(request, [&](JuteWriter* out) { return AnswerRead(asker, request.op, body, out); });
+    JuteWriter out(&output_);
+    const std::size_t frame = BeginReply(request);
+    std::size_t work = 0;
+    const std::optional<Code> code = AnswerRead(asker(), request.op, body, may_be_long, &out, &work);
+    if (!code) {
+      out.CutTo(frame);
+      if (output_.empty()) Empty(&output_);
+      CountBuffers();
+      return false;
+    }
+    if (work > kShortAnswerBytes) service_.reads_.OnBuilt(work);
+    EndReply(request, frame, *code);
   }
+  const Watches& watches = service_.watches_;
   const std::uint64_t most = service_.options_.watches_max;
   if (most != 0 && watches.data.HeldBy(id_).paths.size() + watches.children.HeldBy(id_).paths.size() > most) {
     Close("it has too many watches (maxWatches)");
   }
+  return true;
 }
 
 void Connection::OnEvent(const coord::ZnodeEvent& event) {
-  if (event.acl != nullptr && !coord::Allows(*event.acl, identity_.caller(), coord::AclEntry::kRead)) return;
+  if (event.acl != nullptr && !event.acl->Allows(identity_.caller(), coord::AclEntry::kRead)) return;
   JuteWriter out(&output_);
   const std::size_t frame = out.Later();
   out.Int(kEventXid).Long(-1).Int(Code::kOk);
@@ -230,6 +302,10 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
     times->Add(traffic_.answered_ns - request.came_ns);
   }
   all.answer_bytes.Add(output_.size() - frame - kLengthBytes);
+  // The buffer grows by doubling, and all of it counts against the port's memory.
+  if (output_.capacity() - output_.size() > kSpareOutputBytesMax &&
+      (output_.size() < kOutputFullBytes || output_.size() - frame > kSpareOutputBytesMax))
+    output_.shrink_to_fit();
   EndFrame(frame);
 }
 
@@ -245,17 +321,27 @@ void Connection::EndFrame(std::size_t frame) {
 void Connection::Sent(std::size_t bytes) {
   if (dropped() || bytes == 0) return;
   sent_ += bytes;
+  output_moved_ns_ = service_.around_.clock.MonotonicNs();
   if (sent_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
   if (output_.empty()) Empty(&output_);
   CountBuffers();
+  if (closed()) heard_ns_ = output_moved_ns_;
   if (!stalled_) return;
-  heard_ns_ = service_.around_.clock.MonotonicNs();
-  Touch();
+  KeepAlive();
   wake_();
 }
 
+void Connection::KeepAlive() {
+  if (closed()) return;
+  heard_ns_ = service_.around_.clock.MonotonicNs();
+  Touch();
+}
+
 void Connection::CountBuffers() {
-  const std::uint64_t bytes = (input_.empty() ? 0 : input_.capacity()) + (output_.empty() ? 0 : output_.capacity());
+  const std::uint64_t output_bytes = output_.empty() ? 0 : output_.capacity();
+  if (output_bytes_ == 0 && output_bytes != 0) output_moved_ns_ = service_.around_.clock.MonotonicNs();
+  service_.reads_.OnOutputChanged(std::exchange(output_bytes_, output_bytes), output_bytes);
+  const std::uint64_t bytes = (input_.empty() ? 0 : input_.capacity()) + output_bytes;
   service_.buffered_bytes_ += bytes - std::exchange(buffered_bytes_, bytes);
 }
 

@@ -7,7 +7,8 @@
 // Invariants:
 //  1. Answers leave in the order of their requests.
 //  2. Writes are proposed as they come, numbered, and answered when this member executes them. A read behind one is
-//     answered at that same moment: it sees all writes of the session before it, and none after it.
+//     answered before the next write is executed: it sees all writes of the session before it, and none after it.
+//     A long read may wait for its turn (read_scheduler.h), so no write is proposed behind one.
 //  3. When the outcome of a write is not known, the connection closes. Nothing is ever tried again.
 #pragma once
 
@@ -27,6 +28,7 @@
 namespace quorate::frontend::zookeeper {
 
 class Service;
+struct Asker;
 
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
@@ -49,7 +51,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void OnEvent(const coord::ZnodeEvent& event);
   void OnExecuted(std::uint64_t sequence, const coord::CommandOutcome& outcome);
   void Wake() { wake_(); }
-  bool IsOverdue(std::uint64_t now_ns) const;  // of those that no session's end will close
+  void ResumeReading();  // It is the turn of its long read.
+  void KeepAlive();      // Counts the client as heard. Its pings are behind what it waits for.
+  std::uint64_t output_moved_ns() const { return output_moved_ns_; }  // when the output last began or advanced
+  bool IsOverdue(std::uint64_t now_ns) const;                         // of those that no session's end will close
   std::uint64_t buffered_bytes() const { return buffered_bytes_; }
 
   ConnectionId id() const { return id_; }
@@ -88,6 +93,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   // connection.cc: frames, and the pipeline. False: the frame has to wait.
   std::size_t TakeFrames(std::string_view bytes);
+  bool TakeWord(std::string_view sent);
   bool TakeFrame(std::string_view frame);
   bool TakeRead(const Request& request, std::string_view body);
   bool TakeWrite(const Request& request, std::string_view body);
@@ -95,7 +101,13 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Enqueue(Queued queued);
   Queued Dequeue();
   void Propose(Queued queued, coord::CommandBody body);
-  void AnswerNow(const Request& request, std::string_view body);
+  void AnswerQueuedReads();
+  void ReturnReadsToInput(Queued first);
+  bool AnswerOrWait(const Request& request, std::string_view body);
+  bool WaitForTurn();  // always false
+  // False: the answer is long, and nothing was done.
+  bool Answer(const Request& request, std::string_view body, bool may_be_long);
+  Asker asker();
   // body(out) writes it, and gives the code.
   template <class Body>
   void Reply(const Request& request, Body body) {
@@ -134,6 +146,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool stalled_ = false;    // a whole frame waits in input_
   bool read_only_ = false;  // the log knows nothing of it
   bool attached_ = false;
+  bool awaits_turn_ = false;         // in the ReadScheduler
+  bool large_write_queued_ = false;  // since queue_ was last empty
+  bool long_read_queued_ = false;    // the same
   SessionId session_;
   std::uint64_t timeout_ms_ = 0;
   std::uint64_t sequence_ = 0;    // of the last write that was proposed
@@ -147,6 +162,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::size_t sent_ = 0;                // of output_
   std::size_t unread_event_bytes_ = 0;  // at most
   std::uint64_t buffered_bytes_ = 0;
+  std::uint64_t output_bytes_ = 0;  // its part of buffered_bytes_
+  std::uint64_t output_moved_ns_ = 0;
   ConnectionTraffic traffic_;
 };
 

@@ -206,7 +206,7 @@ void Connection::Reconfigure(const Request& request, JuteReader in) {
   using Text = std::optional<std::string>;
   const coord::ZnodeTree& tree = service_.around_.feed.tree();
   const std::optional<coord::Znode> config = tree.Find(coord::kConfigZnode);
-  const bool allowed = config && coord::Allows(*tree.AclOf(*config), identity_.caller(), coord::AclEntry::kWrite);
+  const bool allowed = config && tree.AclOf(*config)->Allows(identity_.caller(), coord::AclEntry::kWrite);
   Reconfiguration asked{Text(in.Buffer()), Text(in.Buffer()), Text(in.Buffer()), in.Long(), allowed};
   if (!in.ok()) return Reply(request, Code::kMarshalling);
   if (!service_.hooks_.reconfigure) return Reply(request, Code::kReconfigDisabled);

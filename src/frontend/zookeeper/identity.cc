@@ -81,8 +81,10 @@ bool Identity::Suffices() const {
 std::vector<coord::AclId> Identity::MeantBy(const coord::AclId& named) const {
   if (IsAnyone(named) || (Knows(named.scheme) && IsWellFormed(named))) return {named};
   if (named.scheme != "auth") return {};
-  std::vector<coord::AclId> proven = caller_.ids;
-  std::erase_if(proven, [this](const coord::AclId& id) { return id.scheme == "ip" || !Knows(id.scheme); });
+  std::vector<coord::AclId> proven;
+  for (const coord::AclId& id : caller_.ids) {
+    if (id.scheme != "ip" && Knows(id.scheme)) proven.push_back(id);
+  }
   return proven;
 }
 
@@ -90,6 +92,7 @@ std::optional<coord::Acl> Identity::Resolve(const coord::Acl& asked, std::int64_
   if (asked.empty()) return std::nullopt;
   coord::Acl acl;
   if (asked.size() == 1 && asked[0].permissions == coord::AclEntry::kAll && IsAnyone(asked[0].who)) return acl;
+  if (*bytes_left < 0) return std::nullopt;
   std::set<coord::AclEntry> seen;
   for (const coord::AclEntry& entry : asked) {
     if (!seen.insert(entry).second) continue;

@@ -104,6 +104,9 @@ class JuteWriter {
   JuteWriter& ErrorOfMulti(Code code) { return Int(Op::kError).Bool(false).Int(code).Int(code); }
   JuteWriter& EndOfMulti() { return Int(-1).Bool(true).Int(-1); }
 
+  // Appends a copy of earlier output.
+  void Repeat(std::size_t place, std::size_t bytes) { out_.append(out_, place, bytes); }
+
   // Room for a number that is known later; where it is.
   std::size_t Later() { return Int(0).size() - kLengthBytes; }
   void Fill(std::size_t place, std::size_t number);

@@ -1,6 +1,7 @@
 #include "frontend/zookeeper/reads.h"
 
 #include <array>
+#include <map>
 #include <string>
 
 #include "base/bug.h"
@@ -18,6 +19,7 @@ constexpr std::string_view kKeeperFlags = "\xf8";
 
 enum class ListFilter : std::uint8_t { kAll = 0, kPersistent = 1, kEphemeral = 2 };
 constexpr std::int32_t kChildWatchers = 1, kDataWatchers = 2, kAnyWatchers = 3;
+constexpr std::size_t kSkippedChildBytes = 4;  // A child that a filter leaves out counts as so much output.
 
 void WatchForGood(const Asker& asker, std::string_view path, WatchMode mode) {
   asker.watches.data.Add(path, asker.connection, mode);
@@ -26,16 +28,32 @@ void WatchForGood(const Asker& asker, std::string_view path, WatchMode mode) {
 
 class Reading {
  public:
-  Reading(const Asker& asker, std::string_view body, JuteWriter* out)
-      : asker_(asker), tree_(asker.tree), in_(body), out_(*out), most_(out->size() + asker.options.answer_bytes_max) {}
+  Reading(const Asker& asker, std::string_view body, JuteWriter* out, std::size_t work_max, bool sets_watches)
+      : asker_(asker),
+        tree_(asker.tree),
+        in_(body),
+        out_(*out),
+        start_(out->size()),
+        work_max_(work_max),
+        sets_watches_(sets_watches) {}
 
   Code Answer(Op op) {
     const Code code = Run(op);
     return failed() ? Code::kMarshalling : code;
   }
+  std::size_t work() const { return out_.size() - start_ + skipped_; }
 
  private:
-  bool failed() const { return !in_.ok() || out_.size() > most_; }
+  struct Listing {
+    std::size_t place = 0, bytes = 0;  // in the output
+  };
+
+  bool failed() const { return !in_.ok() || work() > work_max_; }
+  // Returns false, and fails the read, if `bytes` more would be too many.
+  bool Fits(std::size_t bytes) {
+    if (work() + bytes > work_max_) skipped_ += bytes;
+    return !failed();
+  }
 
   Code Run(Op op) {
     switch (op) {
@@ -77,10 +95,10 @@ class Reading {
     return May(permissions) ? Code::kOk : Code::kNoAuth;
   }
   bool May(std::uint32_t permissions) const {
-    return coord::Allows(*tree_.AclOf(node_), asker_.identity.caller(), permissions);
+    return tree_.AclOf(node_)->Allows(asker_.identity.caller(), permissions);
   }
   void WatchIf(bool wanted, WatchTable& table) {
-    if (wanted && !multi_ && in_.ok()) table.Add(path_, asker_.connection, WatchMode::kOnce);
+    if (wanted && sets_watches_ && !multi_ && !failed()) table.Add(path_, asker_.connection, WatchMode::kOnce);
   }
   Code EndWithStat() {
     out_.Stat(tree_.StatOf(path_, node_));
@@ -104,9 +122,11 @@ class Reading {
       return Code::kOk;
     }
     if (code != Code::kOk) return code;
-    WatchIf(watch, asker_.watches.data);
+    if (!Fits(node_.data.size())) return Code::kMarshalling;
     out_.Buffer(node_.null_data ? std::nullopt : std::optional(node_.data));
-    return EndWithStat();
+    EndWithStat();
+    WatchIf(watch, asker_.watches.data);
+    return Code::kOk;
   }
 
   Code GetChildren(Op op) {
@@ -115,27 +135,47 @@ class Reading {
     const auto filter = op == Op::kFilteredList ? static_cast<ListFilter>(in_.Byte()) : ListFilter::kAll;
     if (code != Code::kOk) return code;
     if (filter > ListFilter::kEphemeral) return Code::kBadArguments;
+    multi_ ? ListOnce(filter) : List(filter);
+    if (op != Op::kGetChildren) EndWithStat();
     WatchIf(watch, asker_.watches.children);
+    return Code::kOk;
+  }
+
+  // A multiRead may ask for the same list thousands of times. Copying it is much cheaper than walking the children.
+  void ListOnce(ListFilter filter) {
+    const auto [listing, fresh] = listings_.try_emplace({path_, filter}, Listing{out_.size()});
+    if (fresh) {
+      List(filter);
+      listing->second.bytes = out_.size() - listing->second.place;
+    } else if (Fits(listing->second.bytes)) {
+      out_.Repeat(listing->second.place, listing->second.bytes);
+    }
+  }
+
+  void List(ListFilter filter) {
     const std::size_t place = out_.Later();
     std::size_t count = 0;
     for (const coord::PackedZnode& child : tree_.ChildrenOf(path_)) {
       if (filter != ListFilter::kAll &&
           (child.Unpack().lifetime == coord::Lifetime::kEphemeral) != (filter == ListFilter::kEphemeral)) {
-        continue;
+        skipped_ += kSkippedChildBytes;
+      } else {
+        out_.Buffer(child.name());
+        ++count;
       }
-      out_.Buffer(child.name());
-      ++count;
       if (failed()) break;
     }
     out_.Fill(place, count);
-    return op == Op::kGetChildren ? Code::kOk : EndWithStat();
   }
 
   Code GetAcl() {
     if (const Code code = Open(AclEntry::kRead | AclEntry::kAdmin); code != Code::kOk) return code;
-    coord::Acl acl = *tree_.AclOf(node_);
     const bool sees_hashes = May(AclEntry::kAdmin);
-    for (auto& [permissions, who] : acl) {
+    coord::Acl acl;
+    std::size_t bytes = 0;
+    for (const AclEntry& entry : tree_.AclOf(node_)->entries()) {
+      if (!Fits(bytes += kLengthBytes + entry.who.id.size())) return Code::kMarshalling;
+      coord::AclId& who = acl.emplace_back(entry).who;
       if (who.scheme == "digest" && !sees_hashes) who.id = who.id.substr(0, who.id.find(':')) + ":x";
     }
     out_.Acl(acl);
@@ -144,17 +184,23 @@ class Reading {
 
   Code CountAllChildren() {
     const Code code = Open();
-    if (code == Code::kOk) out_.Count(path_.empty() ? tree_.size() : tree_.CountBelow(path_));
+    if (code == Code::kOk)
+      out_.Count(path_.empty() ? tree_.size() : static_cast<std::uint64_t>(tree_.UsageBelow(path_).count));
     return code;
   }
 
   Code GetEphemerals() {
-    const std::string_view prefix = in_.Buffer().value_or("");
-    const bool all = Trim(prefix).empty() || Trim(prefix) == "/";
-    std::vector<std::string> paths = tree_.EphemeralsOf(asker_.session);
-    std::erase_if(paths, [&](const std::string& path) { return !all && !path.starts_with(prefix); });
-    out_.Count(paths.size());
-    for (const std::string& path : paths) out_.Buffer(path);
+    std::string_view prefix = in_.Buffer().value_or("");
+    if (Trim(prefix).empty() || Trim(prefix) == "/") prefix = {};
+    const auto owner = static_cast<std::int64_t>(asker_.session.value);
+    const coord::ZnodeTree::Ephemerals& all = tree_.ephemerals();
+    const std::size_t place = out_.Later();
+    std::size_t count = 0;
+    for (auto at = all.lower_bound({owner, std::string(prefix)});
+         at != all.end() && at->first == owner && at->second.starts_with(prefix) && !failed(); ++at, ++count) {
+      out_.Buffer(at->second);
+    }
+    out_.Fill(place, count);
     return Code::kOk;
   }
 
@@ -167,7 +213,7 @@ class Reading {
       if (!fits || failed()) return Code::kMarshalling;
       const std::size_t before = out_.size();
       out_.PartOfMulti(*op);
-      if (const Code code = Run(*op); code != Code::kOk) {
+      if (const Code code = Run(*op); code != Code::kOk && !failed()) {
         out_.CutTo(before);
         out_.ErrorOfMulti(code);
       }
@@ -202,7 +248,11 @@ class Reading {
   const coord::ZnodeTree& tree_;
   JuteReader in_;
   JuteWriter& out_;
-  const std::size_t most_;
+  const std::size_t start_;
+  const std::size_t work_max_;
+  const bool sets_watches_;
+  std::size_t skipped_ = 0;  // work that the output does not show, in bytes
+  std::map<std::pair<std::string_view, ListFilter>, Listing> listings_;
   bool multi_ = false;
   std::string_view path_;
   coord::Znode node_;
@@ -234,8 +284,27 @@ bool IsRead(Op op) {
   }
 }
 
-Code AnswerRead(const Asker& asker, Op op, std::string_view body, JuteWriter* out) {
-  return Reading(asker, body, out).Answer(op);
+bool ReadsData(Op op) {
+  return op == Op::kGetData || op == Op::kGetAcl || op == Op::kGetChildren || op == Op::kGetChildren2 ||
+         op == Op::kFilteredList || op == Op::kGetEphemerals || op == Op::kMultiRead;
+}
+
+std::optional<Code> AnswerRead(const Asker& asker, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
+                               std::size_t* work) {
+  Reading reading(asker, body, out, may_be_long ? asker.options.answer_bytes_max : kShortAnswerBytes,
+                  /*sets_watches=*/true);
+  const Code code = reading.Answer(op);
+  *work += reading.work();
+  return may_be_long || reading.work() <= kShortAnswerBytes ? std::optional(code) : std::nullopt;
+}
+
+bool IsLongRead(const Asker& asker, Op op, std::string_view body) {
+  if (!ReadsData(op)) return false;
+  std::string discarded;
+  JuteWriter out(&discarded);
+  Reading reading(asker, body, &out, kShortAnswerBytes, /*sets_watches=*/false);
+  reading.Answer(op);
+  return reading.work() > kShortAnswerBytes;
 }
 
 Code RestoreWatches(const Asker& asker, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed) {

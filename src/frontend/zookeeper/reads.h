@@ -4,6 +4,7 @@
 // as its read, so no change can fall between the two.
 #pragma once
 
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -24,8 +25,18 @@ struct Asker {
   const Identity& identity;
 };
 
-// The body of the answer, which means nothing unless the code is kOk. Not for the two that RestoreWatches has.
-Code AnswerRead(const Asker& asker, Op op, std::string_view body, JuteWriter* out);
+// An answer above this size is a long one. It may have to wait for its turn (read_scheduler.h).
+inline constexpr std::size_t kShortAnswerBytes = 8 << 10;
+
+// Writes the body of the answer, which means nothing unless the code is kOk. Not for the two that RestoreWatches has.
+// If the answer is long and `may_be_long` is false, it stops early, sets no watch and returns nothing.
+// Adds the bytes that it wrote or skipped to `work`.
+std::optional<Code> AnswerRead(const Asker& asker, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
+                               std::size_t* work);
+// Whether the answer would be long now. It has no effect.
+bool IsLongRead(const Asker& asker, Op op, std::string_view body);
+// Whether the size of the answer depends on the tree.
+bool ReadsData(Op op);
 // setWatches and setWatches2: sets those that would not have fired meanwhile, and gives the events of the others.
 Code RestoreWatches(const Asker& asker, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed);
 

@@ -13,6 +13,9 @@ namespace {
 constexpr std::uint64_t kServiceTickNs = 100'000'000;
 constexpr std::uint64_t kTicksOfSweep = 20;
 constexpr int kComplaintsOfSweep = 4;
+// Long answers wait while a third of the buffers is in use. The rest holds the largest answer, requests and events.
+constexpr std::uint64_t kShareOfLongAnswers = 3;
+constexpr std::uint64_t kUnreadOutputNs = 5'000'000'000;
 
 // "10.0.0.1" of "10.0.0.1:4711", and of "[::ffff:10.0.0.1]:4711", as a socket for both families says.
 std::string AddressOf(std::string_view peer) {
@@ -36,6 +39,10 @@ Service::Service(Options options, Hooks hooks, const Surroundings& around)
                 [this](ConnectionId id) {
                   if (const auto connection = Find(id)) connection->Close("its session could not be renewed in time");
                 }),
+      reads_(around.executor, options_.buffered_bytes_max / kShareOfLongAnswers,
+             [this](ConnectionId id) {
+               if (const auto connection = Find(id)) connection->ResumeReading();
+             }),
       serves_until_ns_(around.clock.MonotonicNs() + options_.leaderless_ns) {
   around_.feed.Listen(this);
   Tick();
@@ -117,6 +124,7 @@ void Service::OnReplaced() {
 
 void Service::Tick() {
   FindMode();
+  TendWaitingReads();
   if (ticks_++ % kTicksOfSweep == 0) {
     complaints_left_ = kComplaintsOfSweep;
     const std::uint64_t now_ns = around_.clock.MonotonicNs();
@@ -126,6 +134,20 @@ void Service::Tick() {
     }
   }
   timer_ = around_.executor.After(kServiceTickNs, [this] { Tick(); });
+}
+
+void Service::TendWaitingReads() {
+  for (const ConnectionId id : reads_.waiting()) {
+    if (const auto connection = Find(id)) connection->KeepAlive();
+  }
+  // A client that has stopped reading must not hold the memory that other clients wait for.
+  const std::uint64_t now_ns = around_.clock.MonotonicNs();
+  for (auto at = connections_.begin(); at != connections_.end() && reads_.waits_for_memory();) {
+    Connection& connection = *at++->second;
+    if (connection.output().empty() || now_ns < connection.output_moved_ns() + kUnreadOutputNs) continue;
+    connection.Close("it does not read its answers, and other clients wait for the memory");
+    connection.Drop();
+  }
 }
 
 void Service::FindMode() {
@@ -198,7 +220,8 @@ Accounts Service::accounts() const {
           {"bytes of watches", watches_.data.bytes() + watches_.children.bytes()},
           {"buffered bytes", buffered_bytes_},
           {"bytes of writes under way", writing_bytes_},
-          {"who wait to write", waiting_to_write_.size()}};
+          {"who wait to write", waiting_to_write_.size()},
+          {"long reads that wait", reads_.waiting().size()}};
 }
 
 }  // namespace quorate::frontend::zookeeper

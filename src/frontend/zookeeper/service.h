@@ -19,6 +19,7 @@
 #include "coord/znode/feed.h"
 #include "env/random.h"
 #include "frontend/zookeeper/connection.h"
+#include "frontend/zookeeper/read_scheduler.h"
 #include "frontend/zookeeper/renewals.h"
 
 namespace quorate::frontend::zookeeper {
@@ -59,6 +60,7 @@ class Service final : private coord::ZnodeListener {
   void OnReplaced() override;
 
   void Tick();
+  void TendWaitingReads();
   void FindMode();
   std::shared_ptr<Connection> Find(ConnectionId id) const;
   void Forget(const Connection& connection);
@@ -74,6 +76,7 @@ class Service final : private coord::ZnodeListener {
   const Hooks hooks_;
   const Surroundings around_;
   Renewals renewals_;
+  ReadScheduler reads_;
   Mode mode_ = Mode::kDown;
   std::uint64_t serves_until_ns_ = 0;  // unless a leader is known again
   env::TimerId timer_ = 0;

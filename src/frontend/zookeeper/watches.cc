@@ -1,6 +1,6 @@
 #include "frontend/zookeeper/watches.h"
 
-#include "coord/znode/paths.h"
+#include <algorithm>
 
 namespace quorate::frontend::zookeeper {
 namespace {
@@ -13,8 +13,8 @@ void WatchTable::Add(std::string_view path, ConnectionId watcher, WatchMode mode
   auto watched = by_path_.lower_bound(path);
   if (watched == by_path_.end() || watched->first != path) watched = by_path_.try_emplace(watched, std::string(path));
   const auto [watch, fresh] = watched->second.try_emplace(watcher, WatchMode::kOnce);
-  if (watch->second == WatchMode::kRecursive) --recursive_;
-  if (mode == WatchMode::kRecursive) ++recursive_;
+  if (watch->second == WatchMode::kRecursive || mode == WatchMode::kRecursive)
+    SetRecursive(watched->first, watcher, mode == WatchMode::kRecursive);
   watch->second = mode;
   if (!fresh) return;
   Held& held = by_watcher_[watcher];
@@ -32,10 +32,19 @@ bool WatchTable::Remove(std::string_view path, ConnectionId watcher) {
   --size_;
   if (held->second.paths.empty()) by_watcher_.erase(held);
   const auto watched = by_path_.find(path);
-  if (watched->second.at(watcher) == WatchMode::kRecursive) --recursive_;
+  if (watched->second.at(watcher) == WatchMode::kRecursive) SetRecursive(watched->first, watcher, false);
   watched->second.erase(watcher);
   if (watched->second.empty()) by_path_.erase(watched);
   return true;
+}
+
+void WatchTable::SetRecursive(std::string_view path, ConnectionId watcher, bool recursive) {
+  absl::btree_set<ConnectionId>& watchers = recursive_[path];
+  if (recursive) {
+    watchers.insert(watcher);
+  } else if (watchers.erase(watcher); watchers.empty()) {
+    recursive_.erase(path);
+  }
 }
 
 void WatchTable::RemoveAll(ConnectionId watcher) {
@@ -44,15 +53,23 @@ void WatchTable::RemoveAll(ConnectionId watcher) {
 
 void WatchTable::Fire(std::string_view path, bool tell_recursive, std::vector<ConnectionId>* told) {
   std::vector<ConnectionId> over;
-  for (std::string_view at = path;; at = coord::ParentOf(at)) {
-    if (const auto watched = by_path_.find(at); watched != by_path_.end()) {
-      for (const auto& [watcher, mode] : watched->second) {
-        if (mode == WatchMode::kRecursive ? !tell_recursive : at.size() != path.size()) continue;
-        told->push_back(watcher);
-        if (mode == WatchMode::kOnce) over.push_back(watcher);
-      }
+  if (const auto watched = by_path_.find(path); watched != by_path_.end()) {
+    for (const auto& [watcher, mode] : watched->second) {
+      if (mode != WatchMode::kRecursive) told->push_back(watcher);
+      if (mode == WatchMode::kOnce) over.push_back(watcher);
     }
-    if (recursive_ == 0 || !tell_recursive || at == "/") break;
+  }
+  // No watched prefix of `rest` is longer than what `rest` shares with the watched path before it. That skips most
+  // ancestors of a deep path.
+  for (std::string_view rest = path; tell_recursive && !rest.empty();) {
+    auto before = recursive_.upper_bound(rest);
+    if (before == recursive_.begin()) break;
+    const auto& [watched, watchers] = *--before;
+    const auto shared = static_cast<std::size_t>(std::ranges::mismatch(rest, watched).in1 - rest.begin());
+    const bool covers =
+        shared == watched.size() && shared > 0 && (shared == path.size() || path[shared] == '/' || watched == "/");
+    if (covers) told->insert(told->end(), watchers.begin(), watchers.end());
+    rest = rest.substr(0, shared == watched.size() && shared > 0 ? shared - 1 : shared);
   }
   for (const ConnectionId watcher : over) Remove(path, watcher);
 }

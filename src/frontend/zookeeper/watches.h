@@ -40,10 +40,14 @@ class WatchTable {
   std::uint64_t bytes() const { return bytes_; }  // of memory, about
 
  private:
+  void SetRecursive(std::string_view path, ConnectionId watcher, bool recursive);
+
   ByPath by_path_;
+  // The recursive watches once more, so that an event does not visit the other watches of its ancestors.
+  absl::btree_map<std::string_view, absl::btree_set<ConnectionId>> recursive_;  // by keys of ByPath
   absl::btree_map<ConnectionId, Held> by_watcher_;
   const Held nothing_ = {};
-  std::uint64_t size_ = 0, bytes_ = 0, recursive_ = 0;
+  std::uint64_t size_ = 0, bytes_ = 0;
 };
 
 struct Watches {

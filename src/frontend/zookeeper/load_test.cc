@@ -1,0 +1,306 @@
+// The cost of ZooKeeper's operations at sizes N and 10N, from the request's bytes to the answer's, and what happens
+// when many clients ask for long answers at once.
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "base/testing/cost.h"
+#include "coord/znode/paths.h"
+#include "coord/znode/tree.h"
+#include "frontend/zookeeper/port_testing.h"
+
+namespace quorate::frontend::zookeeper {
+namespace {
+
+constexpr std::int32_t kEphemeralFlag = 1;
+
+std::string Nth(const std::string& prefix, std::size_t n) {
+  return prefix + std::to_string(1'000'000 + n);
+}
+
+// part(i, out) writes one or more operations with their headers.
+template <class Part>
+std::string MultiFrame(std::size_t count, Part part, Op op = Op::kMulti) {
+  return Frame([&](JuteWriter& out) {
+    out.Int(1).Int(op);
+    for (std::size_t i = 0; i < count; ++i) part(i, out);
+    out.EndOfMulti();
+  });
+}
+void AddCreate(JuteWriter& out, std::string_view path, const coord::Acl& acl = {}, std::int32_t flags = 0) {
+  out.PartOfMulti(Op::kCreate).Buffer(path).Buffer("").Acl(acl).Int(flags);
+}
+void AddSet(JuteWriter& out, std::string_view path) {
+  out.PartOfMulti(Op::kSetData).Buffer(path).Buffer("x").Int(-1);
+}
+void AddCheck(JuteWriter& out, std::string_view path) {
+  out.PartOfMulti(Op::kCheck).Buffer(path).Int(-1);
+}
+std::string AddWatchFrame(std::string_view path, bool recursive) {
+  return Frame([&](JuteWriter& out) { out.Int(1).Int(Op::kAddWatch).Buffer(path).Int(recursive ? 1 : 0); });
+}
+
+Options LoadOptions() {
+  Options options;
+  options.clickhouse_operations = options.enforce_quotas = true;
+  options.request_bytes_max = 16 << 20;
+  return options;
+}
+
+// A port with one client, and the znode /a.
+struct LoadedPort : TestPort {
+  explicit LoadedPort(std::size_t children = 0, Options options = LoadOptions()) : TestPort(std::move(options)) {
+    backend.set_quota_bytes(0);
+    Write(CreateFrame("/a"));
+    if (children > 0)
+      Write(MultiFrame(children,
+                       [](std::size_t i, JuteWriter& out) { AddCreate(out, Nth("/a/", i), {}, kEphemeralFlag); }));
+  }
+  // The request must succeed and change something.
+  void Write(const std::string& frame) {
+    const Revision before = machine->revision();
+    client.Exchange(frame);
+    EXPECT_GT(machine->revision(), before);
+  }
+  Cost CostOfWrite(const std::string& frame) {
+    return MeasureCost([&] { Write(frame); });
+  }
+  Cost CostOfRead(const std::string& frames) {
+    return MeasureCost([&] {
+      const std::string answers = client.Exchange(frames);
+      EXPECT_EQ(JuteReader(std::string_view(answers).substr(16)).Int(), 0) << "the first answer's code";
+    });
+  }
+
+  TestClient client{*this};
+};
+
+// Only the last entry lets the test's client in.
+coord::Acl LongAcl(std::size_t entries) {
+  coord::Acl acl;
+  for (std::size_t i = 0; i < entries; ++i)
+    acl.push_back({coord::AclEntry::kAll, {"ip", "11.0." + std::to_string(i / 256) + "." + std::to_string(i % 256)}});
+  acl.push_back({coord::AclEntry::kAll, {"ip", "10.0.0.0/8"}});
+  return acl;
+}
+
+TEST(ZooKeeperCostTest, ManyOperationsOnAZnodeWithALongAclAreLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
+    LoadedPort port;
+    port.client.Exchange(AddWatchFrame("/b", /*recursive=*/true));
+    const std::string writes = MultiFrame(n, [n](std::size_t i, JuteWriter& out) {
+      if (i == 0) AddCreate(out, "/b", LongAcl(n));
+      AddCheck(out, "/b");
+      AddSet(out, "/b");
+      AddCreate(out, Nth("/b/", i));
+      out.PartOfMulti(Op::kCheckNotExists).Buffer("/b/none").Int(-1);
+      out.PartOfMulti(Op::kDelete).Buffer(Nth("/b/", i)).Int(-1);
+    });
+    std::string reads = MultiFrame(
+        n, [](std::size_t, JuteWriter& out) { out.PartOfMulti(Op::kGetData).Buffer("/b").Bool(false); },
+        Op::kMultiRead);
+    for (std::size_t i = 0; i < n; ++i) reads += ReadFrame(Op::kGetChildren, "/b");
+    reads += ReadFrame(Op::kGetAcl, "/b");
+    return MeasureCost([&] {
+      port.Write(writes);
+      port.client.Exchange(reads);
+    });
+  }));
+}
+
+TEST(ZooKeeperCostTest, LookupsDoNotCostTheLengthOfASiblingsName) {
+  EXPECT_TRUE(CostStaysFlat(100'000, [](std::size_t n) {
+    LoadedPort port;
+    port.Write(CreateFrame("/a/" + std::string(n, 'z')) + CreateFrame("/a/b"));
+    return port.CostOfWrite(MultiFrame(200, [](std::size_t, JuteWriter& out) { AddSet(out, "/a/b"); }));
+  }));
+}
+
+TEST(ZooKeeperCostTest, RecreatingTheStatisticsOfAQuotaIsLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(50, [](std::size_t n) {
+    LoadedPort port(n);
+    port.Write(CreateFrame("/zookeeper/quota/a"));
+    return port.CostOfWrite(MultiFrame(n, [](std::size_t, JuteWriter& out) {
+      AddCreate(out, "/zookeeper/quota/a/zookeeper_stats");
+      out.PartOfMulti(Op::kDelete).Buffer("/zookeeper/quota/a/zookeeper_stats").Int(-1);
+    }));
+  }));
+}
+
+TEST(ZooKeeperCostTest, AWriteToADeepPathWithQuotasAndWatchesIsLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(40, [](std::size_t n) {
+    LoadedPort port;
+    std::string path;
+    port.Write(MultiFrame(n, [&path](std::size_t, JuteWriter& out) {
+      path += "/level";
+      AddCreate(out, path);
+      AddCreate(out, "/zookeeper/quota" + path);
+    }));
+    port.Write(CreateFrame("/zookeeper/quota/level/zookeeper_limits"));
+    port.client.Exchange(AddWatchFrame(path + "/below", /*recursive=*/true));
+    return port.CostOfWrite(MultiFrame(20, [&path](std::size_t, JuteWriter& out) { AddSet(out, path); }));
+  }));
+}
+
+TEST(ZooKeeperCostTest, ManyWritesUnderManyGuardsAreLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(40, [](std::size_t n) {
+    LoadedPort port;
+    const auto apply = [&port](coord::CommandBody body) {
+      return port.group.Execute(coord::EncodeCommand({{}, std::move(body)}, coord::kFeatureLevelMax));
+    };
+    apply(coord::LeaseGrantRequest{1, 10});
+    std::vector<Revision> tokens;
+    for (std::size_t i = 0; i < n; ++i) {
+      apply(coord::AddGuard{Nth("lock", i), coord::GuardedKeyOf("/a")});
+      apply(coord::AcquireLock{.lock = Nth("lock", i), .owner = "o", .session = 1});
+      tokens.push_back(port.machine->revision());
+    }
+    return port.CostOfWrite(MultiFrame(2 * n, [&](std::size_t i, JuteWriter& out) {
+      i < n ? AddCheck(out, "/quorate-fence-" + std::to_string(tokens[i])) : AddCreate(out, Nth("/a/", i));
+    }));
+  }));
+}
+
+TEST(ZooKeeperCostTest, AnEventDoesNotVisitThePlainWatchesOfItsAncestors) {
+  EXPECT_TRUE(CostStaysFlat(1'000, [](std::size_t n) {
+    WatchTable table;
+    table.Add("/", 0, WatchMode::kRecursive);
+    for (ConnectionId id = 1; id <= n; ++id) table.Add("/a", id, WatchMode::kOnce);
+    std::vector<ConnectionId> told;
+    const Cost cost = MeasureCost([&] {
+      for (int i = 0; i < 200; ++i) table.Fire("/a/b", /*tell_recursive=*/true, &told);
+    });
+    EXPECT_EQ(told, std::vector<ConnectionId>(200, 0));
+    return cost;
+  }));
+}
+
+TEST(ZooKeeperCostTest, RequestsOnManyZnodesAreLinear) {
+  const auto plain = [](Op op) {
+    return Frame([op](JuteWriter& out) { out.Int(1).Int(op).Buffer("/a").Int(1 << 30); });
+  };
+  for (const Op op :
+       {Op::kGetChildren, Op::kGetChildren2, Op::kGetEphemerals, Op::kRemoveRecursive, Op::kCloseSession}) {
+    EXPECT_TRUE(CostGrowsLinearly(100, [&](std::size_t n) { return LoadedPort(n).CostOfRead(plain(op)); }))
+        << static_cast<int>(op);
+  }
+  EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
+    return LoadedPort(n).CostOfRead(Frame([n](JuteWriter& out) {
+      out.Int(1).Int(Op::kSetWatches2).Long(1 << 30);
+      for (int list = 0; list < 5; ++list) {
+        out.Count(n);
+        for (std::size_t i = 0; i < n; ++i) out.Buffer(Nth(list == 1 ? "/absent" : "/a/", i));
+      }
+    }));
+  }));
+}
+
+TEST(ZooKeeperCostTest, ShortAnswersDoNotVisitManyZnodes) {
+  EXPECT_TRUE(CostStaysFlat(100, [](std::size_t n) {
+    LoadedPort port(n);
+    port.Write(MultiFrame(n, [](std::size_t i, JuteWriter& out) {
+      AddCreate(out, Nth("/p", i));
+      AddCreate(out, Nth("/p", i) + "/child");
+    }));
+    std::string reads;
+    for (int i = 0; i < 50; ++i) {
+      reads += ReadFrame(Op::kGetAllChildrenNumber, "/") + ReadFrame(Op::kGetEphemerals, "/none") +
+               ReadFrame(Op::kExists, "/a") + ReadFrame(Op::kGetData, "/a");
+    }
+    return port.CostOfRead(reads);
+  }));
+}
+
+TEST(ZooKeeperCostTest, RepeatingAFilteredListInAMultiReadIsLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
+    const auto persistent_children = [](std::size_t, JuteWriter& out) {
+      out.PartOfMulti(Op::kFilteredList).Buffer("/a").Bool(false).Bool(true);
+    };
+    return LoadedPort(n).CostOfRead(MultiFrame(n, persistent_children, Op::kMultiRead));
+  }));
+}
+
+// ---- many long answers
+
+constexpr std::size_t kLongValueBytes = 300'000;
+
+struct Crowd : LoadedPort {
+  explicit Crowd(std::uint64_t buffered_bytes_max) : LoadedPort(0, WithBuffers(buffered_bytes_max)) {
+    Write(CreateFrame("/long", std::string(kLongValueBytes, 'v')));
+    for (int i = 0; i < 30; ++i) readers.emplace_back(*this);
+  }
+  static Options WithBuffers(std::uint64_t bytes) {
+    Options options;
+    options.buffered_bytes_max = bytes;
+    return options;
+  }
+  // Returns the bytes that the readers got.
+  std::size_t ReadAll() {
+    std::size_t bytes = 0;
+    for (TestClient& reader : readers) {
+      reader.connection->Proceed();
+      bytes += reader.connection->output().size();
+      reader.connection->Sent(reader.connection->output().size());
+    }
+    return bytes;
+  }
+
+  std::deque<TestClient> readers;
+};
+
+TEST(ZooKeeperLongReadsTest, ATurnBuildsABoundedAmountOfAnswersAlsoBehindWrites) {
+  const std::string read = ReadFrame(Op::kGetData, "/long");
+  const std::string write = MultiFrame(1, [](std::size_t, JuteWriter& out) { AddSet(out, "/a"); });
+  for (const std::string& requests : {read + read, write + read + read + write}) {
+    Crowd crowd(512 << 20);
+    for (TestClient& reader : crowd.readers) reader.connection->Receive(requests);
+    std::size_t all = 0;
+    for (int turn = 0; turn < 1'000; ++turn) {
+      const std::size_t bytes = crowd.ReadAll();
+      EXPECT_LT(bytes, ReadScheduler::kWorkPerTurn + 2 * kLongValueBytes);
+      all += bytes;
+      if (crowd.executor.waiting() > 0) crowd.executor.RunFirst();
+    }
+    EXPECT_EQ(all / kLongValueBytes, 2 * crowd.readers.size());
+  }
+}
+
+TEST(ZooKeeperLongReadsTest, WhenMemoryIsShortReadersWaitAndShortReadsPass) {
+  Crowd crowd(3 << 20);
+  for (TestClient& reader : crowd.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
+  crowd.executor.RunDue();
+  EXPECT_NE(crowd.client.Exchange(ReadFrame(Op::kGetData, "/a")), "");
+  std::size_t all = 0;
+  for (std::size_t bytes = 1; bytes > 0; crowd.executor.RunDue()) all += bytes = crowd.ReadAll();
+  EXPECT_EQ(all / kLongValueBytes, crowd.readers.size());
+  for (const TestClient& reader : crowd.readers) EXPECT_FALSE(reader.connection->closed());
+}
+
+TEST(ZooKeeperLongReadsTest, AWaitingReaderKeepsItsSessionAndClientsThatDoNotReadAreDropped) {
+  Crowd crowd(3 << 20);
+  for (TestClient& reader : crowd.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
+  const Connection& last = *crowd.readers.back().connection;
+  for (int seconds = 0; last.output().empty(); ++seconds) {
+    ASSERT_LT(seconds, 200);
+    crowd.Pass(host::kSecond);
+    crowd.group.Execute(
+        coord::EncodeCommand({{}, coord::ExpireRequest{{static_cast<std::int64_t>(last.session().value)}}}));
+    ASSERT_FALSE(last.closed());
+  }
+  EXPECT_TRUE(crowd.readers.front().connection->dropped());
+}
+
+TEST(ZooKeeperLongReadsTest, AReadThatWaitsSetsNoWatchAndDoesNotSeeTheNextWrite) {
+  Crowd crowd(3 << 20);
+  for (TestClient& reader : crowd.readers) reader.connection->Receive(ReadFrame(Op::kGetData, "/long"));
+  std::string answers =
+      crowd.client.Exchange(CreateFrame("/b") + ReadFrame(Op::kGetData, "/long", true) + DeleteFrame("/long"));
+  EXPECT_EQ(crowd.service.watches().data.size(), 0U);
+  while (crowd.ReadAll() > 0) crowd.executor.RunDue();
+  answers += crowd.client.Exchange({});
+  EXPECT_GT(answers.size(), kLongValueBytes);
+  EXPECT_FALSE(crowd.machine->znodes().tree().Find("/long").has_value());
+}
+
+}  // namespace
+}  // namespace quorate::frontend::zookeeper
