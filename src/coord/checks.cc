@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 #include <string_view>
+#include <utility>
 
 #include "coord/errors.h"
 #include "coord/machine.h"
@@ -32,27 +33,41 @@ class Touched {
       AddRange(key, end);
     }
   }
-  void AddDeletesOf(const Touched& other) {
-    points_.insert(other.points_.begin(), other.points_.end());
-    for (const auto& [begin, end] : other.ranges_) AddRange(begin, end);
-  }
-  bool Puts(std::string_view key) const { return puts_.contains(key); }
-  const std::set<std::string_view>& puts() const { return puts_; }
 
   Status AddPut(std::string_view key) {
     if (Deletes(key) || !puts_.insert(key).second) return errors::DuplicateKey();
     return {};
   }
-  // The puts of a nested transaction's two branches, of which one runs: they may overlap each other.
-  Status AddPutsOf(const Touched& then, const Touched& otherwise) {
-    for (const std::string_view key : then.puts_) RETURN_IF_ERROR(AddPut(key));
-    for (const std::string_view key : otherwise.puts_) {
-      if (!then.Puts(key)) RETURN_IF_ERROR(AddPut(key));
-    }
+  // Adds the two branches of a nested transaction. Only one of them runs, so they may overlap each other.
+  Status AddBranches(Touched then, Touched otherwise) {
+    then.Absorb(std::move(otherwise));
+    if (MeetsAny(then.puts_)) return errors::DuplicateKey();
+    Absorb(std::move(then));
     return {};
   }
 
  private:
+  std::size_t size() const { return puts_.size() + points_.size() + ranges_.size(); }
+
+  // MeetsAny and Absorb visit the smaller side. Otherwise every level of nesting would visit all operations below it.
+  bool MeetsAny(const std::set<std::string_view>& keys) const {
+    if (keys.size() <= size()) {
+      return std::ranges::any_of(keys, [this](std::string_view key) { return Deletes(key) || puts_.contains(key); });
+    }
+    const auto is_one = [&keys](std::string_view key) { return keys.contains(key); };
+    const auto covers_one = [&keys](const auto& range) {
+      const auto first = keys.lower_bound(range.first);
+      return first != keys.end() && *first < range.second;
+    };
+    return std::ranges::any_of(puts_, is_one) || std::ranges::any_of(points_, is_one) ||
+           std::ranges::any_of(ranges_, covers_one);
+  }
+  void Absorb(Touched other) {
+    if (other.size() > size()) std::swap(*this, other);
+    puts_.merge(other.puts_);
+    points_.merge(other.points_);
+    for (const auto& [begin, end] : other.ranges_) AddRange(begin, end);
+  }
   void AddRange(std::string_view begin, std::string_view end) {
     auto next = ranges_.upper_bound(begin);
     if (next != ranges_.begin() && std::prev(next)->second >= begin) {
@@ -84,9 +99,7 @@ Status CheckOverlap(const std::vector<RequestOp>& ops, Touched* touched) {
     Touched then, otherwise;
     RETURN_IF_ERROR(CheckOverlap((*nested)->success, &then));
     RETURN_IF_ERROR(CheckOverlap((*nested)->failure, &otherwise));
-    RETURN_IF_ERROR(touched->AddPutsOf(then, otherwise));
-    touched->AddDeletesOf(then);
-    touched->AddDeletesOf(otherwise);
+    RETURN_IF_ERROR(touched->AddBranches(std::move(then), std::move(otherwise)));
   }
   for (const RequestOp& op : ops) {
     const auto* put = std::get_if<PutRequest>(&op);

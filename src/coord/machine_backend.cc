@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "coord/errors.h"
+#include "coord/kv/txn_cost.h"
 #include "coord/txn/participant.h"
 
 namespace quorate::coord {
@@ -27,6 +28,28 @@ bool IsLinearizableReadOfSeveral(const Query& query) {
   }
   const auto* asked = std::get_if<TxnQuery>(&query);
   return asked != nullptr && !asked->serializable;
+}
+
+// The rights that apply will ask for, by this member's state.
+Status CheckRightsEarly(const Machine& machine, const Identity& who, const Command& command) {
+  const Access& access = machine.access();
+  if (access.open() || command.envelope.session) return {};  // A session's command must take its turn in the log.
+  if (command.envelope.force) RETURN_IF_ERROR(access.CheckAdmin(who));
+  return access.CheckCommand(who, Plan(command.body));
+}
+
+Status CheckCost(const Machine& machine, const CommandBody& body) {
+  const auto* txn = std::get_if<TxnRequest>(&body);
+  return txn == nullptr ? Status() : CheckTxnCost(machine, *txn);
+}
+
+// A refusal before the log has the same form as a refusal by apply, so callers know that nothing has happened.
+CommandOutcome EarlyRefusal(const Machine& machine, const Command& command, Status why) {
+  CommandOutcome outcome;
+  outcome.kind = command.body.index();
+  outcome.status = std::move(why);
+  outcome.revision = machine.revision();
+  return outcome;
 }
 
 void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, ToldAnswer done) {
@@ -103,21 +126,33 @@ void MachineBackend::Admit(const RequestContext& context, Right right, std::func
 // ---- writes
 
 void MachineBackend::Propose(const RequestContext& context, Command command, Done done) {
-  ProposeAgain(context, std::move(command), kAttemptsMax, std::move(done));
+  ProposeAgain(context, std::move(command), kAttemptsMax, /*caught_up=*/false, std::move(done));
 }
 
-void MachineBackend::ProposeAgain(const RequestContext& context, Command&& command, int attempts, Done&& done) {
-  if (const auto* known = std::get_if<Identity>(&context.who)) {
-    return ProposeAs(*known, context, std::move(command), std::move(done));
-  }
+void MachineBackend::ProposeAgain(const RequestContext& context, Command&& command, int attempts, bool caught_up,
+                                  Done&& done) {
   const Result<Identity> who = Identify(context.who);
   if (!who.ok()) return Post([done = std::move(done), status = who.status()] { done(status); });
+  Status refused = CheckRightsEarly(machine(), *who, command);
+  if (!refused.ok() && !caught_up) {  // This member may not yet have applied a grant.
+    return ReadBarrier(context, [this, context, command = std::move(command), attempts, done = std::move(done),
+                                 alive = std::weak_ptr<const bool>(alive_)](const Status& passed) mutable {
+      if (!passed.ok()) return done(passed);
+      if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
+      ProposeAgain(context, std::move(command), attempts, /*caught_up=*/true, std::move(done));
+    });
+  }
+  if (refused.ok()) refused = CheckCost(machine(), command.body);
+  if (!refused.ok()) {
+    return Post(
+        [done = std::move(done), outcome = EarlyRefusal(machine(), command, std::move(refused))] { done(outcome); });
+  }
   if (attempts > 1 && MovesOn(context.who) && machine().auth().enabled()) {
     done = [this, context, again = std::make_shared<Command>(command), attempts, done = std::move(done),
             alive = std::weak_ptr<const bool>(alive_)](Result<CommandOutcome> outcome) mutable {
       const bool overtaken = outcome.ok() && ReasonOf(outcome->status) == Reason::kAuthRevisionOld;
       if (!overtaken || alive.expired()) return done(std::move(outcome));
-      ProposeAgain(context, std::move(*again), attempts - 1, std::move(done));
+      ProposeAgain(context, std::move(*again), attempts - 1, /*caught_up=*/false, std::move(done));
     };
   }
   ProposeAs(*who, context, std::move(command), std::move(done));
@@ -190,6 +225,8 @@ std::string MachineBackend::RestOf(const RangeQuery& query) {
 void MachineBackend::Run(const Identity& who, RangeQuery&& query, DoneReading&& done) {
   std::string rest = RestOf(query);
   if (!rest.empty()) {
+    const Status may = machine().access().CheckRead(who, query.range.key, query.range.end);
+    if (!may.ok()) return done(may);
     if (query.whole_or_nothing) return done(Answer{machine().revision(), RangeAnswer{{}, std::move(rest)}});
     query.range.end = rest;
   }
@@ -201,6 +238,9 @@ void MachineBackend::Run(const Identity& who, RangeQuery&& query, DoneReading&& 
 }
 
 void MachineBackend::Run(const Identity& who, TxnQuery&& query, DoneReading&& done) {
+  Status refused = machine().access().CheckReadTxn(who, query.txn);
+  if (refused.ok()) refused = CheckTxnCost(machine(), query.txn);
+  if (!refused.ok()) return done(refused);
   machine().ReadTxn(who, query.txn, AtRevision<TxnResponse>(std::move(done)));
 }
 
@@ -212,12 +252,17 @@ void MachineBackend::Run(const Identity&, HashQuery&& query, DoneReading&& done)
   machine().ReadHash(query.at, AtRevision<HashKv>(std::move(done)));
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity&, const SizeQuery& query) {
+// An unauthorized request is not weighed. It is not refused here either, because a refusal may need a read barrier.
+Result<AnswerBody> MachineBackend::Look(const Identity& who, const SizeQuery& query) {
+  const Access& access = machine().access();
   if (const auto* asked = std::get_if<RangeQuery>(&query.of)) {
-    const bool nothing = asked->whole_or_nothing && !RestOf(*asked).empty();
+    const bool nothing = !access.CheckRead(who, asked->range.key, asked->range.end).ok() ||
+                         (asked->whole_or_nothing && !RestOf(*asked).empty());
     return AnswerBody(nothing ? 0 : machine().ReadBytes(asked->range));
   }
   const CommandBody& body = *std::get<std::shared_ptr<const CommandBody>>(query.of);
+  if (!access.CheckCommand(who, Plan(body)).ok()) return AnswerBody(std::uint64_t{0});
+  RETURN_IF_ERROR(CheckCost(machine(), body));
   RETURN_IF_ERROR(machine().CheckReadBytes(body));
   return AnswerBody(machine().ReadBytes(body));
 }

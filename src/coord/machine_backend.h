@@ -62,7 +62,8 @@ class MachineBackend : public Backend {
   Result<Identity> Identify(const Credential& shown);
   Result<Identity> IdentifyToken(const ShownToken& shown);
   Opinion Judge(const Credential& shown, Right right);
-  void ProposeAgain(const RequestContext& context, Command&& command, int attempts, Done&& done);
+  // `caught_up`: a read barrier has passed since the request arrived, so a refusal is not due to lag.
+  void ProposeAgain(const RequestContext& context, Command&& command, int attempts, bool caught_up, Done&& done);
 
   Result<AnswerBody> Look(const Identity& who, const LeaseQuery& query);
   Result<AnswerBody> Look(const Identity& who, const LeasesQuery&);

@@ -205,6 +205,7 @@ void AppliedWatchHub::CatchUp() {
     }
   }
   for (Watch* watch : group) {
+    if (watch->where == Where::kBehind) continue;  // It was deferred.
     if (ready && watch->next <= history->covered) {
       watch->next = history->covered + (QUORATE_BUG(coord_watch_skips_event_at_catch_up) ? 2 : 1);
     }
@@ -269,7 +270,7 @@ bool AppliedWatchHub::HavePrevious(const WatchIndex& index, const std::vector<st
   return false;
 }
 
-void AppliedWatchHub::Gather(const WatchIndex& index, const store::Event& event) {
+void AppliedWatchHub::Gather(WatchIndex& index, const store::Event& event) {
   const Revision revision = event.kv.mod_revision;
   const auto place = static_cast<std::uint32_t>(batch_.size());
   bool wanted = false;
@@ -289,6 +290,20 @@ void AppliedWatchHub::Gather(const WatchIndex& index, const store::Event& event)
   batch_.push_back({event, std::nullopt});
   if (previous_wanted && revision - 1 >= keys().compact_revision()) {
     batch_.back().prev_kv = keys().Get(event.kv.key.view(), revision - 1, disk_.previous.get());
+  }
+  // A revision is delivered whole, and one revision may have a million events for each of many watches.
+  if (deliveries_ > 2 * limits_.deliveries) DeferHalf(index);
+}
+
+void AppliedWatchHub::DeferHalf(WatchIndex& index) {
+  for (const std::size_t kept = (due_.size() + 1) / 2; due_.size() > kept; due_.pop_back()) {
+    const Due& due = due_.back();
+    Watch* watch = watches_.at(due.watch).get();
+    index.Remove(watch);
+    deliveries_ -= due.events.size();
+    watch->due = 0;
+    watch->next = batch_.at(due.events.front()).event.kv.mod_revision;
+    Place(watch, Where::kBehind);
   }
 }
 

@@ -96,7 +96,9 @@ class AppliedWatchHub final : public WatchHub {
   std::function<void(const Status&)> OnRead();
   std::vector<Watch*> TakeGroup();
   // Puts `event` into the batch, for the watches of `index` on its key that still want it.
-  void Gather(const WatchIndex& index, const store::Event& event);
+  void Gather(WatchIndex& index, const store::Event& event);
+  // Takes the later half of the due watches out of the batch and out of `index`. They read these events from history.
+  void DeferHalf(WatchIndex& index);
   void DeliverSome();
   void DeliverTo(Watch* watch, const std::vector<std::uint32_t>& places);
 

@@ -1,7 +1,11 @@
 #include "edge/shortcuts.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
+
+#include "coord/errors.h"
+#include "coord/kv/txn_cost.h"
 
 namespace quorate::edge {
 namespace {
@@ -30,6 +34,23 @@ std::vector<coord::SizeQuery> RangesOf(const coord::Query& query) {
   return ranges;
 }
 
+// Whether the group refuses to visit all of these ranges in one request. Weighing them one by one would visit them.
+bool AreRefusedTogether(coord::Backend& group, const coord::RequestContext& context,
+                        const std::vector<coord::SizeQuery>& ranges) {
+  if (ranges.size() <= coord::kKeyspacePassesMax) return false;
+  coord::TxnRequest all;
+  for (const coord::SizeQuery& size : ranges) {
+    const coord::RangeRequest& range = std::get<coord::RangeQuery>(size.of).range;
+    if (range.end.empty()) continue;
+    bool may = false;  // A range that the caller may not read is not weighed.
+    group.Read(context, coord::MayReadQuery{range.key, range.end},
+               [&may](const Result<coord::Answer>& told) { may = told.ok(); });
+    if (may) all.success.emplace_back(coord::RangeRequest{.key = range.key, .end = range.end, .count_only = true});
+  }
+  if (all.success.size() <= coord::kKeyspacePassesMax) return false;
+  return coord::ReasonOf(Weigh(group, context, std::move(all)).status()) == coord::Reason::kTooManyOps;
+}
+
 }  // namespace
 
 Scale::Scale(const coord::Query& query) : sizes_(RangesOf(query)), bytes_max_(kKeysBytesMax) {
@@ -39,6 +60,7 @@ Scale::Scale(const coord::Query& query) : sizes_(RangesOf(query)), bytes_max_(kK
 }
 
 std::uint64_t Scale::Weigh(coord::Backend& group, const coord::RequestContext& context) {
+  if (AreRefusedTogether(group, context, sizes_)) return 0;
   std::uint64_t bytes = 0;
   for (coord::SizeQuery& size : sizes_) {
     group.Read(context, std::move(size), [&bytes](const Result<coord::Answer>& told) {

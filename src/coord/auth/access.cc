@@ -1,5 +1,7 @@
 #include "coord/auth/access.h"
 
+#include <set>
+
 #include "base/prefix.h"
 #include "coord/errors.h"
 #include "coord/lock/fencing.h"
@@ -30,6 +32,7 @@ Status Access::CheckReadTxn(const Identity& who, const TxnRequest& txn) const {
 
 // In all branches: whether the compares hold is for those to know who may do either.
 Status Access::CheckTouches(const Identity& who, const Touches& touches) const {
+  std::set<std::int64_t> checked_sessions;
   for (const Touch& touch : touches) {
     switch (touch.how) {
       case Touch::How::kReads:
@@ -48,7 +51,7 @@ Status Access::CheckTouches(const Identity& who, const Touches& touches) const {
         break;
       case Touch::How::kKeepsKeysOf:
       case Touch::How::kEndsKeysOf:
-        RETURN_IF_ERROR(CheckWritesKeysOf(who, touch.session));
+        if (checked_sessions.insert(touch.session).second) RETURN_IF_ERROR(CheckWritesKeysOf(who, touch.session));
     }
   }
   return {};
@@ -58,6 +61,10 @@ Status Access::CheckTouches(const Identity& who, const Touches& touches) const {
 Status Access::CheckWritesKeysOf(const Identity& who, std::int64_t session) const {
   if (auth_.CheckAdmin(who).ok()) return {};
   RETURN_IF_ERROR(auth_.CheckUser(who));
+  if (sessions_.KeyCount(session) == 0) return {};
+  // Usually one permission covers all the keys. Then a put or a renewal does not visit them.
+  const auto [first, last] = sessions_.KeyBoundsOf(session);
+  if (auth_.CheckKeys(who, first, std::string(last) + '\0', Permission::Type::kWrite).ok()) return {};
   for (const std::string_view key : sessions_.KeysOf(session)) {
     RETURN_IF_ERROR(auth_.CheckKeys(who, key, {}, Permission::Type::kWrite));
   }

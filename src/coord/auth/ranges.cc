@@ -1,6 +1,5 @@
 #include "coord/auth/ranges.h"
 
-#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -9,7 +8,7 @@ namespace {
 
 constexpr std::string_view kOpenEnd("\0", 1);
 
-// As Range::end: empty = open.
+// As the ends of KeyRanges: empty = open.
 std::string EndOf(std::string_view key, std::string_view end) {
   if (end == kOpenEnd) return {};
   if (!end.empty()) return std::string(end);
@@ -21,7 +20,7 @@ std::string EndOf(std::string_view key, std::string_view end) {
 bool EndsBefore(const std::string& end, std::string_view key) {
   return !end.empty() && end < key;
 }
-// Whether `a` is at least as far as `b`; both as Range::end.
+// Whether `a` is at least as far as `b`; both as EndOf gives them.
 bool Reaches(const std::string& a, const std::string& b) {
   return a.empty() || (!b.empty() && a >= b);
 }
@@ -29,25 +28,27 @@ bool Reaches(const std::string& a, const std::string& b) {
 }  // namespace
 
 void KeyRanges::Add(std::string_view key, std::string_view end) {
-  Range added{std::string(key), EndOf(key, end)};
-  if (!added.end.empty() && added.end <= added.begin) return;
+  std::string from(key);
+  std::string to = EndOf(key, end);
+  if (!to.empty() && to <= from) return;
   // Those that touch it become one with it.
-  auto first = std::find_if(ranges_.begin(), ranges_.end(), [&](const Range& r) { return !EndsBefore(r.end, key); });
-  auto last = first;
-  for (; last != ranges_.end() && (added.end.empty() || last->begin <= added.end); ++last) {
-    added.begin = std::min(added.begin, last->begin);
-    if (!Reaches(added.end, last->end)) added.end = last->end;
+  auto next = ends_.upper_bound(key);
+  if (next != ends_.begin() && !EndsBefore(std::prev(next)->second, key)) {
+    if (Reaches(std::prev(next)->second, to)) return;
+    from = (--next)->first;
   }
-  ranges_.insert(ranges_.erase(first, last), std::move(added));
+  for (; next != ends_.end() && !EndsBefore(to, next->first); next = ends_.erase(next)) {
+    if (!Reaches(to, next->second)) to = std::move(next->second);
+  }
+  ends_.emplace_hint(next, std::move(from), std::move(to));
 }
 
 bool KeyRanges::Cover(std::string_view key, std::string_view end) const {
-  auto after = std::upper_bound(ranges_.begin(), ranges_.end(), key,
-                                [](std::string_view wanted, const Range& range) { return wanted < range.begin; });
-  if (after == ranges_.begin()) return false;
-  const Range& range = *std::prev(after);
-  if (!range.end.empty() && range.end <= key) return false;  // `key` lies behind it
-  return Reaches(range.end, EndOf(key, end));
+  const auto after = ends_.upper_bound(key);
+  if (after == ends_.begin()) return false;
+  const std::string& to = std::prev(after)->second;
+  if (!to.empty() && to <= key) return false;  // `key` lies behind it
+  return Reaches(to, EndOf(key, end));
 }
 
 }  // namespace quorate::coord

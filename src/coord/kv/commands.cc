@@ -35,7 +35,7 @@ void AddTouches(const std::shared_ptr<const TxnRequest>& nested, Touches* touche
 
 template <class Request>
 auto ExecuteOnKeys(const Request& request, const Execution& run) {
-  auto response = run.state.kv.Execute(request, run.envelope);
+  auto response = run.state.kv.Execute(request, run);
   if (response.ok() || (QUORATE_BUG(coord_txn_partial_apply) && run.state.timeline->wrote())) run.CommitKeys();
   return response;
 }

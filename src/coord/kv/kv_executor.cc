@@ -1,16 +1,18 @@
 #include "coord/kv/kv_executor.h"
 
-#include <algorithm>
 #include <limits>
 #include <memory>
 #include <utility>
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "coord/auth/ranges.h"
 #include "coord/errors.h"
+#include "coord/execution.h"
 #include "coord/kv/range.h"
 #include "coord/lock/fencing.h"
 #include "coord/machine.h"
+#include "coord/session/ownership.h"
 
 namespace quorate::coord {
 namespace {
@@ -20,7 +22,9 @@ using NestedTxn = std::shared_ptr<const TxnRequest>;
 // The server's limit on operations is a setting of each member, judged before the log. What is in the log must be
 // executed alike everywhere, so here only the limits that are the same everywhere count.
 constexpr std::size_t kNoOpsLimit = std::numeric_limits<std::size_t>::max();
-constexpr std::string_view kNoEnd("\0", 1);  // of a range: every key from its beginning on
+// CheckTxnCost keeps transactions with larger answers out of the log, but a log may hold one from an older build. Its
+// writes are applied as before. The ranges beyond this budget are answered with their count and no keys.
+constexpr std::uint64_t kTxnAnswerBytesMax = 4 * kReadBytesMax;
 
 const std::vector<RequestOp>& Branch(const TxnRequest& request, bool succeeded) {
   return succeeded ? request.success : request.failure;
@@ -28,42 +32,43 @@ const std::vector<RequestOp>& Branch(const TxnRequest& request, bool succeeded) 
 
 }  // namespace
 
-Result<PutResponse> KvExecutor::Execute(const PutRequest& request, const Envelope& envelope) {
+Result<PutResponse> KvExecutor::Execute(const PutRequest& request, const Execution& run) {
   RETURN_IF_ERROR(CheckPut(request));
   RETURN_IF_ERROR(CheckReadBytes(keys_, request));
-  RETURN_IF_ERROR(Validate(request));
-  if (fencing_.Concerns(envelope)) RETURN_IF_ERROR(AdmitWrite(envelope, request.key, {}));
+  RETURN_IF_ERROR(Validate(request, run.state));
+  if (fencing_.Concerns(run.envelope)) RETURN_IF_ERROR(AdmitWrite(run.envelope, request.key, {}));
   timeline_.Begin();
   return Run(request);
 }
 
-Result<DeleteRangeResponse> KvExecutor::Execute(const DeleteRangeRequest& request, const Envelope& envelope) {
+Result<DeleteRangeResponse> KvExecutor::Execute(const DeleteRangeRequest& request, const Execution& run) {
   RETURN_IF_ERROR(CheckDeleteRange(request));
   RETURN_IF_ERROR(CheckReadBytes(keys_, request));
-  if (fencing_.Concerns(envelope)) RETURN_IF_ERROR(AdmitWrite(envelope, request.key, request.end));
+  if (fencing_.Concerns(run.envelope)) RETURN_IF_ERROR(AdmitWrite(run.envelope, request.key, request.end));
   timeline_.Begin();
   return Run(request);
 }
 
-Result<TxnResponse> KvExecutor::Execute(const TxnRequest& request, const Envelope& envelope) {
+Result<TxnResponse> KvExecutor::Execute(const TxnRequest& request, const Execution& run) {
   RETURN_IF_ERROR(CheckTxn(request, kNoOpsLimit));
   RETURN_IF_ERROR(CheckReadBytes(keys_, request));
   Path path;
   Choose(request, &path, nullptr);
   std::size_t at = 0;
-  if (Status valid = Validate(request, path, &at); !valid.ok()) {
-    if (QUORATE_BUG(coord_txn_partial_apply)) RunFirstOp(Branch(request, path.front()));
+  if (Status valid = Validate(request, path, &at, run.state); !valid.ok()) {
+    if (QUORATE_BUG(coord_txn_partial_apply)) RunFirstOp(Branch(request, path.front()), run.state);
     return valid;
   }
-  if (fencing_.Concerns(envelope)) {
+  if (fencing_.Concerns(run.envelope)) {
     Writes writes;
     at = 0;
     GatherWrites(request, path, &at, &writes);
-    RETURN_IF_ERROR(fencing_.Admit(envelope, std::move(writes)));
+    RETURN_IF_ERROR(fencing_.Admit(run.envelope, std::move(writes)));
   }
   at = 0;
   timeline_.Begin();
-  TxnResponse response = Run(request, path, &at);
+  store::ReadBudget budget{kTxnAnswerBytesMax};
+  TxnResponse response = Run(request, path, &at, &budget);
   if (QUORATE_BUG(coord_cas_compares_after_write))
     response.succeeded = ComparesHold(keys_, fencing_, request.compares, nullptr);
   return response;
@@ -77,20 +82,20 @@ void KvExecutor::Choose(const TxnRequest& request, Path* path, store::ReadSet* r
   }
 }
 
-Status KvExecutor::Validate(const PutRequest& request) const {
-  if (request.lease != 0 && !sessions_.Exists(request.lease)) return errors::LeaseNotFound();
+Status KvExecutor::Validate(const PutRequest& request, const State& state) const {
+  if (!MayAttachTo(state, request.lease)) return errors::LeaseNotFound();
   if ((request.ignore_value || request.ignore_lease) && !keys_.Exists(request.key)) return errors::KeyNotFound();
   return {};
 }
 
-Status KvExecutor::Validate(const TxnRequest& request, const Path& path, std::size_t* at) const {
+Status KvExecutor::Validate(const TxnRequest& request, const Path& path, std::size_t* at, const State& state) const {
   for (const RequestOp& op : Branch(request, path[(*at)++])) {
     if (const auto* range = std::get_if<RangeRequest>(&op)) {
       RETURN_IF_ERROR(CheckRevision(keys_, range->revision));
     } else if (const auto* put = std::get_if<PutRequest>(&op)) {
-      RETURN_IF_ERROR(Validate(*put));
+      RETURN_IF_ERROR(Validate(*put, state));
     } else if (const auto* nested = std::get_if<NestedTxn>(&op)) {
-      RETURN_IF_ERROR(Validate(**nested, path, at));
+      RETURN_IF_ERROR(Validate(**nested, path, at, state));
     }
   }
   return {};
@@ -154,28 +159,37 @@ DeleteRangeResponse KvExecutor::Run(const DeleteRangeRequest& request) {
   return response;
 }
 
-void KvExecutor::RunFirstOp(const std::vector<RequestOp>& ops) {
+void KvExecutor::RunFirstOp(const std::vector<RequestOp>& ops, const State& state) {
   const auto* put = std::get_if<PutRequest>(&ops.front());
-  if (put == nullptr || !Validate(*put).ok()) return;
+  if (put == nullptr || !Validate(*put, state).ok()) return;
   timeline_.Begin();
   Run(*put);
 }
 
-TxnResponse KvExecutor::Run(const TxnRequest& request, const Path& path, std::size_t* at) {
+RangeResponse KvExecutor::Run(const RangeRequest& request, store::ReadBudget* budget) const {
+  RangeResponse response = ExecuteRange(keys_, request, nullptr, budget);
+  if (budget->exceeded && !request.count_only) {
+    response.kvs = std::vector<store::KeyValue>();
+    response.more = response.count > 0;
+  }
+  return response;
+}
+
+TxnResponse KvExecutor::Run(const TxnRequest& request, const Path& path, std::size_t* at, store::ReadBudget* budget) {
   TxnResponse response;
   response.succeeded = path[(*at)++];
   const std::vector<RequestOp>& ops = Branch(request, response.succeeded);
   response.responses.reserve(ops.size());
   for (const RequestOp& op : ops) {
     if (const auto* range = std::get_if<RangeRequest>(&op)) {
-      response.responses.emplace_back(ExecuteRange(keys_, *range, nullptr));
+      response.responses.emplace_back(Run(*range, budget));
     } else if (const auto* put = std::get_if<PutRequest>(&op)) {
       response.responses.emplace_back(Run(*put));
     } else if (const auto* erase = std::get_if<DeleteRangeRequest>(&op)) {
       response.responses.emplace_back(Run(*erase));
     } else {
       const TxnRequest& nested = *std::get<NestedTxn>(op);
-      response.responses.emplace_back(std::make_shared<const TxnResponse>(Run(nested, path, at)));
+      response.responses.emplace_back(std::make_shared<const TxnResponse>(Run(nested, path, at, budget)));
     }
   }
   return response;
@@ -195,39 +209,39 @@ void KvExecutor::Need(const TxnRequest& request, store::ReadSet* reads) const {
   Choose(request, &path, reads);
   if (!reads->missing.empty()) return;  // which branches are taken is not known yet
   std::size_t at = 0;
-  Deletes deleted;
-  Need(request, path, &at, &deleted, reads);
+  KeyRanges deleted;
+  store::ReadBudget budget{kTxnAnswerBytesMax};
+  Need(request, path, &at, &deleted, reads, &budget);
 }
 
 // Against the state before the transaction: what its own operations write is in memory anyway.
-void KvExecutor::Need(const TxnRequest& request, const Path& path, std::size_t* at, Deletes* deleted,
-                      store::ReadSet* reads) const {
+void KvExecutor::Need(const TxnRequest& request, const Path& path, std::size_t* at, KeyRanges* deleted,
+                      store::ReadSet* reads, store::ReadBudget* budget) const {
   for (const RequestOp& op : Branch(request, path[(*at)++])) {
     if (const auto* range = std::get_if<RangeRequest>(&op)) {
-      if (CheckRevision(keys_, range->revision).ok()) Need(*range, *deleted, reads);
+      if (CheckRevision(keys_, range->revision).ok()) Need(*range, *deleted, reads, budget);
     } else if (const auto* put = std::get_if<PutRequest>(&op)) {
       Need(*put, reads);
     } else if (const auto* erase = std::get_if<DeleteRangeRequest>(&op)) {
       Need(*erase, reads);
-      deleted->push_back(erase);
+      deleted->Add(erase->key, erase->end);
     } else {
-      Need(*std::get<NestedTxn>(op), path, at, deleted, reads);
+      Need(*std::get<NestedTxn>(op), path, at, deleted, reads, budget);
     }
   }
 }
 
 // A range with a limit goes as much further as keys before its end are deleted by then.
-void KvExecutor::Need(const RangeRequest& request, const Deletes& deleted, store::ReadSet* reads) const {
-  ExecuteRange(keys_, request, reads);
+void KvExecutor::Need(const RangeRequest& request, const KeyRanges& deleted, store::ReadSet* reads,
+                      store::ReadBudget* budget) const {
+  if (budget->exceeded || request.count_only) return;
+  ExecuteRange(keys_, request, reads, budget);
   std::int64_t left = LimitOfReading(request);
   const bool keys_only = request.keys_only && request.target != RangeRequest::SortTarget::kValue;
-  if (deleted.empty() || left == 0 || request.revision > 0 || request.count_only || keys_only) return;
+  if (deleted.empty() || left == 0 || request.revision > 0 || keys_only) return;
   for (const store::KeyValue& kv : keys_.Range(request.key, request.end, {.keys_only = true}).kvs) {
     const std::string_view key = kv.key.view();
-    const bool gone = std::any_of(deleted.begin(), deleted.end(), [key](const DeleteRangeRequest* erase) {
-      return erase->end.empty() ? key == erase->key : erase->key <= key && (erase->end == kNoEnd || key < erase->end);
-    });
-    if (gone) continue;
+    if (deleted.Cover(key, {})) continue;
     keys_.Get(key, 0, reads);
     if (--left == 0) return;
   }

@@ -20,7 +20,10 @@
 namespace quorate::coord {
 
 struct Envelope;
+struct Execution;
 class Fencing;
+class KeyRanges;
+struct State;
 struct Writes;
 
 class KvExecutor {
@@ -28,9 +31,9 @@ class KvExecutor {
   KvExecutor(store::Timeline& timeline, Sessions& sessions, Fencing& fencing)
       : timeline_(timeline), keys_(timeline.keyspace(store::Model::kEtcd)), sessions_(sessions), fencing_(fencing) {}
 
-  Result<PutResponse> Execute(const PutRequest& request, const Envelope& envelope);
-  Result<DeleteRangeResponse> Execute(const DeleteRangeRequest& request, const Envelope& envelope);
-  Result<TxnResponse> Execute(const TxnRequest& request, const Envelope& envelope);
+  Result<PutResponse> Execute(const PutRequest& request, const Execution& run);
+  Result<DeleteRangeResponse> Execute(const DeleteRangeRequest& request, const Execution& run);
+  Result<TxnResponse> Execute(const TxnRequest& request, const Execution& run);
 
   // Notes in `reads` what Execute would have to read from the engine. Nothing noted: it is all in memory. What it notes
   // may depend on what is already there: ask again once it is loaded.
@@ -45,21 +48,22 @@ class KvExecutor {
 
   void Choose(const TxnRequest& request, Path* path, store::ReadSet* reads) const;
   // `deleted`: by the operations before.
-  using Deletes = std::vector<const DeleteRangeRequest*>;
-  void Need(const TxnRequest& request, const Path& path, std::size_t* at, Deletes* deleted,
-            store::ReadSet* reads) const;
-  void Need(const RangeRequest& request, const Deletes& deleted, store::ReadSet* reads) const;
-  Status Validate(const PutRequest& request) const;
-  Status Validate(const TxnRequest& request, const Path& path, std::size_t* at) const;
+  void Need(const TxnRequest& request, const Path& path, std::size_t* at, KeyRanges* deleted, store::ReadSet* reads,
+            store::ReadBudget* budget) const;
+  void Need(const RangeRequest& request, const KeyRanges& deleted, store::ReadSet* reads,
+            store::ReadBudget* budget) const;
+  Status Validate(const PutRequest& request, const State& state) const;
+  Status Validate(const TxnRequest& request, const Path& path, std::size_t* at, const State& state) const;
   void GatherWrites(const TxnRequest& request, const Path& path, std::size_t* at, Writes* writes) const;
   Status AdmitWrite(const Envelope& envelope, std::string_view key, std::string_view end);
 
   PutResponse Run(const PutRequest& request);
   DeleteRangeResponse Run(const DeleteRangeRequest& request);
-  TxnResponse Run(const TxnRequest& request, const Path& path, std::size_t* at);
+  RangeResponse Run(const RangeRequest& request, store::ReadBudget* budget) const;
+  TxnResponse Run(const TxnRequest& request, const Path& path, std::size_t* at, store::ReadBudget* budget);
 
   bool Delete(std::string_view key);
-  void RunFirstOp(const std::vector<RequestOp>& ops);  // of a seeded bug
+  void RunFirstOp(const std::vector<RequestOp>& ops, const State& state);  // of a seeded bug
 
   store::Timeline& timeline_;
   store::Keyspace& keys_;

@@ -9,6 +9,7 @@
 #include "coord/execution.h"
 #include "coord/lock/texts.h"
 #include "coord/plan.h"
+#include "coord/session/ownership.h"
 
 namespace quorate::coord {
 namespace {
@@ -99,6 +100,9 @@ void AddTouches(const RemoveGuard& remove, Touches* touches) {
 
 Result<TicketState> Execute(const AcquireLock& acquire, const Execution& run) {
   RETURN_IF_ERROR(CheckForm(acquire));
+  if (acquire.ttl_ms == 0 && IsPrivateSession(run.state, acquire.session)) {
+    return errors::SessionNotFound(SessionId(static_cast<std::uint64_t>(acquire.session)));
+  }
   Locks& locks = run.state.locks;
   if (const Ticket* first = locks.FindCall(acquire.session, acquire.call)) {
     RETURN_IF_ERROR(CheckTicketUser(*first, run));
@@ -118,7 +122,8 @@ Result<TicketState> Execute(const AcquireLock& acquire, const Execution& run) {
 Result<TicketState> Execute(const RenewLock& renew, const Execution& run) {
   const Result<const Ticket*> ticket = FindOwnTicket(renew.of, run);
   if (!ticket.ok()) return ticket.status();
-  if (*ticket == nullptr) return errors::TicketUnknown(renew.of.lock);
+  // A ticket on a private session dates from a lower feature level.
+  if (*ticket == nullptr || IsPrivateSession(run.state, renew.of.session)) return errors::TicketUnknown(renew.of.lock);
   run.state.sessions.Prolong(renew.of.session, run.now_ns());
   return TicketState{{}, run.state.locks.Info(**ticket, run.now_ns())};
 }
@@ -127,6 +132,7 @@ Result<LocksChanged> Execute(const ReleaseLock& release, const Execution& run) {
   const Result<const Ticket*> ticket = FindOwnTicket(release.of, run);
   if (!ticket.ok()) return ticket.status();
   if (*ticket == nullptr) {
+    if (IsPrivateSession(run.state, release.of.session)) return LocksChanged{0};
     run.state.locks.UseCall(release.of.session, release.of.call);  // its acquire may still be on the way
     return LocksChanged{0};
   }

@@ -283,4 +283,9 @@ std::vector<std::string_view> Sessions::KeysOf(std::int64_t id) const {
   return keys;
 }
 
+std::pair<std::string_view, std::string_view> Sessions::KeyBoundsOf(std::int64_t id) const {
+  const auto& keys = sessions_.at(id)->keys;
+  return {(*keys.begin())->first, (*keys.rbegin())->first};
+}
+
 }  // namespace quorate::coord

@@ -85,6 +85,8 @@ class Sessions {
   const absl::btree_set<Deadline>& deadlines() const { return deadlines_; }
   std::size_t KeyCount(std::int64_t lease) const;
   std::vector<std::string_view> KeysOf(std::int64_t id) const;  // of a lease or native session; sorted
+  // The first and the last of KeysOf. REQUIRES KeyCount(id) > 0.
+  std::pair<std::string_view, std::string_view> KeyBoundsOf(std::int64_t id) const;
 
  private:
   using Kind = SessionRecord::Kind;

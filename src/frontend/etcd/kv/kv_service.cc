@@ -138,14 +138,18 @@ void KvService::Range(std::string_view message, const Reply& reply) {
 void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, const Reply& reply) {
   const AnswerSize size = !request.end.empty() && !request.count_only ? AnswerSize::kLarge : AnswerSize::kSmall;
   coord::RangeQuery query{std::move(request), {}, /*whole_or_nothing=*/true, serializable};
-  std::shared_ptr<const coord::RangeRequest> in_parts;  // if it is a long one
-  if (!query.range.end.empty() && RangeReader::Takes(query.range)) {
-    query.part = RangeReader::kPart;
-    in_parts = std::make_shared<const coord::RangeRequest>(query.range);
+  std::shared_ptr<const coord::RangeRequest> kept;  // in case it is a long one
+  if (!query.range.end.empty()) {
+    query.part = RangeReader::Takes(query.range) ? RangeReader::kPart : LongRanges::kShortWhole;
+    kept = std::make_shared<const coord::RangeRequest>(query.range);
   }
-  auto send = [this, in_parts, size](const Reply& to, const coord::Answer& read) {
+  auto send = [this, kept, size, serializable](const Reply& to, const coord::Answer& read) {
     const auto& answer = std::get<coord::RangeAnswer>(read.body);
-    if (!answer.rest.empty()) return to.WhenRoom(size, [this, to, in_parts] { long_ranges_.Answer(to, *in_parts); });
+    if (!answer.rest.empty()) {
+      return to.WhenRoom(size, [this, to, kept, serializable] {
+        RangeReader::Takes(*kept) ? long_ranges_.Answer(to, *kept) : long_ranges_.AnswerWhole(to, *kept, serializable);
+      });
+    }
     etcdserverpb::ResponseHeader header;
     FillHeader(wiring_.backend, read.revision, &header);
     to.SendEncoded(EncodeRangeResponse(header, answer.range));

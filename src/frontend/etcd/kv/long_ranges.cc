@@ -18,10 +18,15 @@ struct LongRanges::Task {
   std::optional<RangeReader> reader;
   std::vector<std::string> pieces;  // of the encoded answer
   std::uint64_t bytes = 0;
+  bool serializable = false;  // of one that is read whole
 };
 
 void LongRanges::Answer(const Reply& reply, const coord::RangeRequest& request) {
   Begin(std::make_shared<Task>(Task{reply, request, std::nullopt, {}, 0}));
+}
+
+void LongRanges::AnswerWhole(const Reply& reply, const coord::RangeRequest& request, bool serializable) {
+  Begin(std::make_shared<Task>(Task{reply, request, std::nullopt, {}, 0, serializable}));
 }
 
 void LongRanges::Begin(const TaskPtr& task) {
@@ -30,8 +35,24 @@ void LongRanges::Begin(const TaskPtr& task) {
     return waiting_.push_back(task);
   }
   ++begun_;
+  if (!RangeReader::Takes(task->request)) return steps_.Add([this, task] { ReadWhole(task); });
   task->reader.emplace(wiring_.backend, task->request);
   ReadPart(task);
+}
+
+void LongRanges::ReadWhole(const TaskPtr& task) {
+  if (!task->reply.live()) return End();
+  const coord::RangeQuery query{task->request, {}, /*whole_or_nothing=*/false, task->serializable};
+  wiring_.backend.Read(task->reply.context(), query, [this, task](const Result<coord::Answer>& read) {
+    if (!read.ok()) {
+      task->reply.Fail(read.status());
+    } else if (task->reply.live()) {
+      etcdserverpb::ResponseHeader header;
+      FillHeader(wiring_.backend, read->revision, &header);
+      task->reply.SendEncoded(EncodeRangeResponse(header, std::get<coord::RangeAnswer>(read->body).range));
+    }
+    End();
+  });
 }
 
 void LongRanges::ReadPart(const TaskPtr& task) {

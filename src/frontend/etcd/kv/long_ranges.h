@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <memory>
 
@@ -20,17 +21,22 @@ namespace quorate::frontend::etcd {
 class LongRanges {
  public:
   static constexpr std::size_t kAtOnce = 4;  // more than one, since one may have to wait for the disk
+  // A range that cannot be split is long if it exceeds this.
+  static constexpr coord::PartLimits kShortWhole = {.keys = 4'000, .bytes = UINT64_MAX};
 
   LongRanges(const Wiring& wiring, StepQueue& steps) : wiring_(wiring), steps_(steps) {}
 
   // REQUIRES RangeReader::Takes(request); its read barrier is passed.
   void Answer(const Reply& reply, const coord::RangeRequest& request);
+  // For a sorted or filtered range, which cannot be split. It is read in one step, in a turn of its own.
+  void AnswerWhole(const Reply& reply, const coord::RangeRequest& request, bool serializable);
 
  private:
   struct Task;
   using TaskPtr = std::shared_ptr<Task>;
 
   void Begin(const TaskPtr& task);
+  void ReadWhole(const TaskPtr& task);
   void ReadPart(const TaskPtr& task);
   void OnPart(const TaskPtr& task, const Result<RangeReader::Part>& part);
   void End();  // of one that was begun

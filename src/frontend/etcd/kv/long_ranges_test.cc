@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdio>
+#include <deque>
 #include <memory>
 #include <string>
 #include <utility>
@@ -78,6 +80,34 @@ TEST_F(LongRangesTest, TheAnswerIsThatOfOneReadAndTakesSeveralTurns) {
     TurnsOf(request, &whole);
     EXPECT_EQ(in_parts.SerializeAsString(), whole.SerializeAsString()) << limit;
   }
+}
+
+TEST_F(LongRangesTest, LongSortedRangesAreAnsweredOnePerTurn) {
+  const int keys = static_cast<int>(LongRanges::kShortWhole.keys) + 1;
+  coord::TxnRequest more;
+  for (int i = kKeys; i < keys; ++i) more.success.emplace_back(coord::PutRequest{.key = KeyOf(i), .value = Bytes("v")});
+  backend_.Propose({}, coord::Command{{}, std::move(more)}, [](const auto&) {});
+  executor_.RunReady();
+  etcdserverpb::RangeRequest request = All();
+  request.set_sort_order(etcdserverpb::RangeRequest::DESCEND);
+  request.set_limit(1);
+  request.set_serializable(true);
+  std::deque<FakeCall> calls(2 * LongRanges::kAtOnce);
+  std::vector<std::unique_ptr<net::CallHandler>> handlers;
+  for (FakeCall& call : calls) handlers.push_back(Ask(&call, request));
+  const auto answered = [&] {
+    return std::ranges::count_if(calls, [](const FakeCall& call) { return call.finished.has_value(); });
+  };
+  EXPECT_EQ(answered(), 0);
+  for (auto before = answered(); executor_.RunOne(); before = answered()) EXPECT_LE(answered(), before + 1);
+  for (const FakeCall& call : calls) {
+    const etcdserverpb::RangeResponse answer = AnswerOf(call);
+    ASSERT_EQ(answer.kvs_size(), 1);
+    EXPECT_EQ(answer.kvs(0).key(), KeyOf(keys - 1));
+    EXPECT_EQ(answer.count(), keys);
+    EXPECT_TRUE(answer.more());
+  }
+  for (const auto& handler : handlers) handler->OnDone();
 }
 
 TEST_F(LongRangesTest, WritesOnTheWayAreNotInIt) {

@@ -14,8 +14,9 @@ namespace {
 
 constexpr std::int64_t kNoWatchId = -1;  // of a refused watch, and of a reply that speaks for all watches
 constexpr std::uint64_t kProgressIntervalMinNs = 100'000'000;
-constexpr std::size_t kFragmentOverhead = 512 << 10;     // etcd fragments at its request limit plus this
-constexpr std::size_t kHeldRequestBytes = 64;            // besides its own
+constexpr std::size_t kFragmentOverhead = 512 << 10;  // etcd fragments at its request limit plus this
+constexpr std::size_t kManyWatches = 256;      // With more, a stream gets one progress reply per turn of the loop.
+constexpr std::size_t kHeldRequestBytes = 64;  // besides its own
 constexpr std::size_t kHeldRequestsBytesMax = 16 << 20;  // enough to create and cancel all that a stream may have
 
 coord::WatchRequest RequestFromWire(etcdserverpb::WatchCreateRequest* wire) {
@@ -67,7 +68,8 @@ bool WatchStream::Serve(std::string_view message) {
   // A watch that is in a new one's way may yet be refused.
   const bool has_place = request.has_create_request() && !watches_.contains(wanted_id == 0 ? next_id_ : wanted_id) &&
                          watches_.size() < wiring_.options.watches_per_stream;
-  if (asked_ > 0 && !(whole && (has_place || request.has_progress_request()))) return false;
+  const bool cheap_progress = request.has_progress_request() && watches_.size() <= kManyWatches;
+  if (asked_ > 0 && !(whole && (has_place || cheap_progress))) return false;
   if (!whole) {
     End(MalformedRequest(request.GetTypeName()));
   } else if (request.has_create_request()) {
@@ -186,6 +188,12 @@ void WatchStream::WhenSynced(const std::vector<std::int64_t>& ids, std::function
 // For all watches at once, or not at all.
 void WatchStream::ReportProgress() {
   if (watches_.empty()) return;
+  if (watches_.size() > kManyWatches) {
+    ++asked_;
+    wiring_.executor.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
+      if (!alive.expired() && call_ != nullptr) OnAnswered();
+    });
+  }
   std::vector<std::int64_t> ids;
   for (const auto& [id, watch] : watches_) ids.push_back(id);
   WhenSynced(ids, [this](Revision reached) {

@@ -285,6 +285,18 @@ TEST_F(WatchStreamTest, RequestedProgressSpeaksForAllWatchesAfterTheirEvents) {
   EXPECT_FALSE(reply.canceled());
 }
 
+TEST_F(WatchStreamTest, ABurstOfProgressRequestsOnManyWatchesIsAnsweredInLaterTurns) {
+  Stream stream(frontend_, executor_);
+  for (int i = 0; i < 300; ++i) stream.Create(Default);
+  stream.call().sent.clear();
+  for (int i = 0; i < 5; ++i) stream.RequestProgress();
+  if (!GroupIsApart()) {
+    EXPECT_EQ(stream.call().sent.size(), 1u);
+  }
+  executor_.RunReady();
+  EXPECT_EQ(stream.call().sent.size(), 5u);
+}
+
 TEST_F(WatchStreamTest, RequestedProgressIsNotAnsweredWhileAWatchIsBehind) {
   Stream stream(frontend_, executor_);
   stream.Create(Default);

@@ -1,0 +1,150 @@
+#include "coord/kv/txn_cost.h"
+
+#include <algorithm>
+#include <limits>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/container/inlined_vector.h"
+#include "coord/errors.h"
+#include "coord/kv/kv_executor.h"
+#include "coord/kv/range.h"
+#include "coord/machine.h"
+
+namespace quorate::coord {
+namespace {
+
+constexpr std::size_t kVisitsCountedAtOnce = 32;
+constexpr std::uint64_t kBytesPerVisit = 2048;    // A large record counts as several keys.
+constexpr std::uint64_t kAnswerBytesPerKey = 80;  // besides the key and the value
+
+// The operations of all branches, at every level of nesting.
+struct FlatTxn {
+  struct Scan {
+    std::string_view key, end;
+  };
+
+  void Add(const TxnRequest& txn) {
+    for (const Compare& compare : txn.compares) AddScan(compare.key, compare.end);
+    for (const auto* branch : {&txn.success, &txn.failure}) {
+      for (const RequestOp& op : *branch) std::visit([this](const auto& one) { Add(one); }, op);
+    }
+  }
+  void Add(const std::shared_ptr<const TxnRequest>& nested) {
+    if (nested != nullptr) Add(*nested);
+  }
+  void Add(const PutRequest& put) { puts.push_back(&put); }
+  void Add(const DeleteRangeRequest& erase) { AddScan(erase.key, erase.end); }
+  void Add(const RangeRequest& range) {
+    AddScan(range.key, range.end);
+    if (!range.count_only) ranges.push_back(&range);
+  }
+  void AddScan(std::string_view key, std::string_view end) {
+    if (!end.empty()) scans.push_back({key, end});
+  }
+
+  absl::InlinedVector<Scan, kKeyspacePassesMax> scans;                  // of more than one key
+  absl::InlinedVector<const RangeRequest*, kKeyspacePassesMax> ranges;  // that answer with keys
+  absl::InlinedVector<const PutRequest*, kKeyspacePassesMax> puts;
+};
+
+// Tells how much of a range the transaction itself may write. The index does not have those keys yet.
+class OwnPuts {
+ public:
+  struct Sum {
+    std::uint64_t count = 0, bytes = 0;
+  };
+
+  explicit OwnPuts(const FlatTxn& txn) : puts_(txn.puts.begin(), txn.puts.end()) {
+    std::ranges::sort(puts_, {}, KeyOf);
+    for (const PutRequest* put : puts_) {
+      bytes_before_.push_back(bytes_before_.back() + put->key.size() + put->value.size() + kAnswerBytesPerKey);
+    }
+  }
+
+  Sum Within(std::string_view key, std::string_view end) const {
+    const auto first = std::ranges::lower_bound(puts_, key, {}, KeyOf);
+    auto last = puts_.end();
+    if (end.empty()) {
+      last = std::ranges::upper_bound(first, last, key, {}, KeyOf);
+    } else if (end != std::string_view("\0", 1)) {
+      last = std::ranges::lower_bound(first, last, end, {}, KeyOf);
+    }
+    return {static_cast<std::uint64_t>(last - first),
+            bytes_before_[last - puts_.begin()] - bytes_before_[first - puts_.begin()]};
+  }
+
+ private:
+  static std::string_view KeyOf(const PutRequest* put) { return put->key; }
+
+  std::vector<const PutRequest*> puts_;
+  std::vector<std::uint64_t> bytes_before_ = {0};
+};
+
+// StopOf is used because it also counts deleted keys, which a range has to skip until they are compacted.
+std::uint64_t StoredVisits(const Machine& machine, const FlatTxn::Scan& scan) {
+  RangeRequest rest{.key = std::string(scan.key), .end = std::string(scan.end)};
+  std::uint64_t visits = machine.ReadBytes(rest) / kBytesPerVisit;
+  while (!(rest.key = machine.StopOf(rest, kVisitsCountedAtOnce, std::numeric_limits<std::uint64_t>::max())).empty()) {
+    visits += kVisitsCountedAtOnce;
+  }
+  return visits;
+}
+
+Status CheckVisits(const Machine& machine, const FlatTxn& txn, std::size_t spare_visits) {
+  if (txn.scans.size() <= kKeyspacePassesMax) return {};
+  const std::uint64_t pass = machine.stats().keyspace.keys + machine.size_bytes() / kBytesPerVisit + txn.puts.size();
+  const std::uint64_t allowed = kKeyspacePassesMax * pass + spare_visits;
+  if (txn.scans.size() * pass <= allowed) return {};
+  const OwnPuts own(txn);
+  std::uint64_t visits = 0;
+  for (const FlatTxn::Scan& scan : txn.scans) {
+    visits += StoredVisits(machine, scan) + own.Within(scan.key, scan.end).count;
+    if (visits <= allowed) continue;
+    return errors::Make(
+        Reason::kTooManyOps, StatusCode::kResourceExhausted,
+        "quorate: the ranges of this transaction visit the same keys too often; send them in several requests");
+  }
+  return {};
+}
+
+// The bytes that a range without values brings into memory.
+Result<std::uint64_t> KeysOnlyBytes(const Machine& machine, const RangeRequest& range) {
+  RangeRequest probe{.key = range.key, .end = range.end, .limit = LimitOfReading(range), .revision = range.revision};
+  const bool loads_records = range.revision > 0 || range.target == RangeRequest::SortTarget::kValue;
+  std::uint64_t bytes = loads_records ? machine.ReadBytes(probe) : 0;
+  probe.revision = 0;  // The newest keys are in memory.
+  probe.keys_only = true;
+  const Result<RangeResponse> keys = machine.Range(probe);
+  if (!keys.ok()) return keys.status();
+  for (const store::KeyValue& kv : keys->kvs) bytes += kv.key.size() + kAnswerBytesPerKey;
+  return bytes;
+}
+
+Status CheckUnweighedBytes(const Machine& machine, const FlatTxn& txn) {
+  std::uint64_t bytes = 0;
+  if (txn.ranges.size() > kKeyspacePassesMax) {
+    const OwnPuts own(txn);
+    for (const RangeRequest* range : txn.ranges) bytes += own.Within(range->key, range->end).bytes;
+  }
+  for (const RangeRequest* range : txn.ranges) {
+    if (!range->keys_only || bytes > kReadBytesMax) continue;
+    const Result<std::uint64_t> more = KeysOnlyBytes(machine, *range);
+    if (!more.ok()) return more.status();
+    bytes += *more;
+  }
+  return bytes > kReadBytesMax ? errors::ReadsTooMuch() : Status();
+}
+
+}  // namespace
+
+Status CheckTxnCost(const Machine& machine, const TxnRequest& txn, std::size_t spare_visits) {
+  FlatTxn flat;
+  flat.Add(txn);
+  RETURN_IF_ERROR(CheckVisits(machine, flat, spare_visits));
+  return IsReadOnly(txn) ? Status() : CheckUnweighedBytes(machine, flat);  // A read has a budget of its own.
+}
+
+}  // namespace quorate::coord
