@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """What ZooKeeper has not: ClickHouse's operations, and etcd's port on the same members."""
 import json
+import time
+import urllib.error
+import urllib.request
 
 import wire as zk
 from servers import ensemble, ours, run, same
@@ -47,5 +50,25 @@ def keys_and_znodes_share_revisions_and_nothing_else():
         same(client.current(zk.get_data("/a")).value, (b"znode", created))
 
 
+@ours
+def the_owner_of_an_ephemeral_is_no_lease_on_etcds_port():
+    def post(route, body):
+        try:
+            return urllib.request.urlopen(f"http://{servers.members[0].etcd}/v3/{route}", json.dumps(body).encode()).read().decode()
+        except urllib.error.HTTPError as refusal:
+            return refusal.read().decode()
+
+    with ensemble() as servers, servers.connect() as client:
+        owner = str(client.ok(zk.create2("/a", b"", zk.OPEN, zk.EPHEMERAL))[1].owner)
+        put = {"key": "YQ==", "lease": owner}
+        transaction = {"id": f"{int(time.time())}000-a", "parts": [{"space": "default", "success": [{"request_put": put}]}]}
+        for route, body, refusal in (("kv/put", put, "lease not found"), ("dtx/run", transaction, "lease not found"),
+                                     ("lease/revoke", {"ID": owner}, "lease not found"),
+                                     ("locks/acquire", {"name": "a", "session": owner}, "has ended, or never was")):
+            assert refusal in (answer := post(route, body)), f"{route}: {answer}"
+        client.ok(zk.exists("/a"))
+
+
 if __name__ == "__main__":
-    run([clickhouses_operations_are_off_and_not_announced, clickhouses_operations, keys_and_znodes_share_revisions_and_nothing_else])
+    run([clickhouses_operations_are_off_and_not_announced, clickhouses_operations, keys_and_znodes_share_revisions_and_nothing_else,
+         the_owner_of_an_ephemeral_is_no_lease_on_etcds_port])
