@@ -134,9 +134,10 @@ TEST(ZnodesTest, AGuardOfASubtreeWantsItsTokenAndSaysNothingAboutKeys) {
   znodes.Apply(AddGuard{"l", GuardedKeyOf("/a")});
   EXPECT_TRUE(znodes.Delete(std::string(1, '\0'), std::string(1, '\0')).status.ok());
   znodes.Apply(AddGuard{"keys", ""});
+  znodes.Apply(LeaseGrantRequest{1, 10});
   AcquireLock acquire;
   acquire.lock = "l";
-  acquire.session = kOwner.value;
+  acquire.session = 1;
   acquire.call = 1;
   const Revision token = std::get<TicketState>(znodes.Apply(acquire).body).ticket.token;
   const ZnodeOp fence{.path = "/chroot/quorate-fence-" + std::to_string(token)};
