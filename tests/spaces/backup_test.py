@@ -2,6 +2,8 @@
 """Spaces are saved, restored, copied and imported."""
 import base64
 import concurrent.futures
+import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -230,7 +232,44 @@ def a_schedule_saves_all_spaces_and_nothing_less_counts_as_a_backup():
         wait_for("the backup to count", counted)
 
 
+def a_write_in_flight_at_a_deletion_is_refused_only_if_it_has_not_happened():
+    with Fleet(3) as fleet, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        asked = fleet.leader()
+        stopped = next(member for member in fleet.members if member is not asked)
+        fleet.create("a", "--on", f"{asked.name},{stopped.name}")
+        acknowledged, refused_keys, deleted = set(), set(), threading.Event()
+
+        def write_until_deleted(writer):
+            for number in itertools.count():
+                key = b64(f"{writer}/{number}")
+                try:
+                    fleet.call("kv/put", {"key": key}, "a", asked)
+                    acknowledged.add(key)
+                except CommandFailed as failed:
+                    if not json.loads(str(failed).partition(": ")[2]).get("may_have_happened"):
+                        refused_keys.add(key)
+                    if deleted.is_set():
+                        return
+        writers = [pool.submit(write_until_deleted, writer) for writer in range(8)]
+        try:
+            wait_for("writes", lambda: len(acknowledged) >= 16)
+            stopped.process.send_signal(signal.SIGSTOP)  # The puts stay in flight until the space has its quorum again.
+            with contextlib.suppress(CommandFailed):  # On a slow machine, the node is already known to be away.
+                fleet.call("spaces/delete", {"name": "a", "confirm": "a"}, at=asked)
+                wait_for("a refusal", lambda: "was deleted" in fleet.quorate("get", "k", "--space", "a", at=asked, check=False).stderr)
+            stopped.process.send_signal(signal.SIGCONT)
+            wait_for("its end", lambda: not fleet.spaces() or not fleet.call("spaces/delete", {"name": "a", "confirm": "a"}))
+        finally:
+            deleted.set()
+        for writer in writers:
+            writer.result()
+        fleet.quorate("space", "restore", "a", "--deleted")
+        everything = {"key": b64("\0"), "range_end": b64("\0"), "keys_only": True}
+        restored = {kv["key"] for kv in wait_for("its keys", lambda: fleet.call("kv/range", everything, "a"))["kvs"]}
+        assert acknowledged <= restored and not refused_keys & restored, (acknowledged - restored, refused_keys & restored)
+
+
 if __name__ == "__main__":
     run([one_space_is_restored_beside_itself_in_its_place_and_after_its_deletion, all_are_saved_at_one_time_with_transactions_whole,
          an_etcd_and_a_zookeeper_become_spaces, what_is_damaged_unfinished_or_not_allowed_makes_no_space,
-         a_schedule_saves_all_spaces_and_nothing_less_counts_as_a_backup])
+         a_schedule_saves_all_spaces_and_nothing_less_counts_as_a_backup, a_write_in_flight_at_a_deletion_is_refused_only_if_it_has_not_happened])

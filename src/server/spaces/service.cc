@@ -111,7 +111,12 @@ void Service::Move(const v1::SpaceMove& request, const Answer& answer) {
 }
 
 void Service::SetPolicy(const v1::FleetPolicyRequest& request, const Answer& answer) {
-  const fleet::Done list = [this, answer](const Status& status) { status.ok() ? List({}, answer) : answer(status); };
+  // Without a read barrier: if that failed, the client would be told that nothing has changed.
+  const fleet::Done list = [this, answer](const Status& status) {
+    v1::ListSpacesRequest local;
+    local.set_serializable(true);
+    status.ok() ? List(local, answer) : answer(status);
+  };
   const fleet::Done drain = [this, request, list](const Status& status) {
     if (!status.ok() || !request.has_drain()) return list(status);
     const Result<fleet::NodeFacts> node = fleet::NodeNamed(fleet_.keeper().nodes(), request.node());

@@ -138,6 +138,7 @@ void Doors::SweepLater() {
 
 void Doors::Sweep() {
   timer_ = 0;
+  for (const auto& room : closed_) room->EndOverdueCalls();
   std::erase_if(closed_, [](const auto& room) { return room->Age() >= kSweepsUnused && room->Dismantle(); });
   for (auto at = rooms_.begin(); at != rooms_.end();) {
     Room& room = *at->second;

@@ -1,5 +1,6 @@
 #include "server/spaces/doors/room.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -7,6 +8,24 @@
 #include "frontend/etcd/http/gateway_call.h"
 
 namespace quorate::server::spaces {
+namespace {
+
+constexpr int kSweepsForOutcomes = 4;
+
+// Whether the method is a long-lived stream that changes nothing that a restore would bring back.
+bool IsPassiveStream(std::string_view path) {
+  constexpr std::string_view kPaths[] = {"/etcdserverpb.Watch/Watch",      "/etcdserverpb.Lease/LeaseKeepAlive",
+                                         "/etcdserverpb.KV/RangeStream",   "/etcdserverpb.Maintenance/Snapshot",
+                                         "/v3electionpb.Election/Observe", "/quorate.v1.Locks/AwaitEnd"};
+  return std::ranges::count(kPaths, path) != 0 || path.starts_with("/grpc.");
+}
+
+Status DeletedWhileInFlight() {
+  return coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
+                             "quorate: the space was deleted while this request was in flight: it may have happened");
+}
+
+}  // namespace
 
 // A call's handler, around that of the frontend.
 class Room::Visit final : public net::CallHandler {
@@ -18,12 +37,14 @@ class Room::Visit final : public net::CallHandler {
 
   bool Open(std::string_view path) {
     if (room_->furnished()) {
+      may_write_ = !IsPassiveStream(path);
       inner_ = room_->frontend_->Open(path, *call_);
       return inner_ != nullptr;
     }
     held_ = std::make_unique<Held>(Held{std::string(path)});
     return true;
   }
+  bool may_write() const { return may_write_; }
   void GoOn() {
     const std::unique_ptr<Held> held = std::move(held_);
     if (call_ == nullptr || !Open(held->path)) return;
@@ -82,6 +103,7 @@ class Room::Visit final : public net::CallHandler {
   net::ServerCall* call_;  // null once it is over
   std::unique_ptr<Held> held_;
   std::unique_ptr<net::CallHandler> inner_;
+  bool may_write_ = false;  // false until the call has reached the frontend
 };
 
 Room::~Room() {
@@ -108,8 +130,15 @@ void Room::Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> le
 }
 
 void Room::Clear(const Status& why) {
-  while (!visits_.empty()) visits_.back()->End(why);
+  for (std::size_t i = visits_.size(); i-- > 0;) {  // A call that ends gives its slot to the last one.
+    if (i < visits_.size() && !visits_[i]->may_write()) visits_[i]->End(why);
+  }
   for (const Page& page : std::exchange(waiting_pages_, {})) page.done(frontend::etcd::ErrorResponse(why));
+}
+
+void Room::EndOverdueCalls() {
+  if (++sweeps_since_clear_ < kSweepsForOutcomes) return;
+  while (!visits_.empty()) visits_.back()->End(DeletedWhileInFlight());
 }
 
 std::unique_ptr<net::CallHandler> Room::Open(std::string_view path, net::ServerCall& call) {

@@ -23,7 +23,10 @@ class Room {
 
   // One of the two. `like` is the wiring of default's frontend, with this space's name; no lease: it is default.
   void Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> lease);
-  void Clear(const Status& why);  // all calls end so; also later
+  // Ends all calls that cannot have written with `why`. The other calls go on, so that they get their real outcome.
+  void Clear(const Status& why);
+  // Call this at each sweep after Clear. After a few sweeps, the remaining calls end with an unknown outcome.
+  void EndOverdueCalls();
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call);
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done);
@@ -52,6 +55,7 @@ class Room {
   std::size_t pages_ = 0;  // that the frontend has yet to answer
   std::uint64_t calls_ = 0;
   int age_ = 0;
+  int sweeps_since_clear_ = 0;
 };
 
 }  // namespace quorate::server::spaces
