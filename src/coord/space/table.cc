@@ -1,6 +1,5 @@
 #include "coord/space/table.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/bug.h"
@@ -36,9 +35,19 @@ bool SpaceTable::Load(std::string_view key, std::string_view row) {
     return charter_.generation != 0;
   }
   const std::optional<Space> space = SpaceIn(row);
-  if (!space || key != SpaceRowKey(space->group)) return false;
-  spaces_[space->group] = *space;
-  return names_.emplace(space->name, space->group).second;
+  if (!space || key != SpaceRowKey(space->group) || names_.contains(space->name)) return false;
+  Index(spaces_[space->group] = *space);
+  return true;
+}
+
+void SpaceTable::Index(const Space& space) {
+  names_[space.name] = space.group;
+  for (const SpacePort& port : space.ports) ports_[port.port] = space.group;
+}
+
+void SpaceTable::Unindex(const Space& space) {
+  names_.erase(space.name);
+  for (const SpacePort& port : space.ports) ports_.erase(port.port);
 }
 
 const Space* SpaceTable::Find(GroupId group) const {
@@ -58,11 +67,10 @@ Status SpaceTable::CheckFree(const Space& space) const {
             "quorate: space " + space.name + (deleted ? " is still being deleted" : " exists already")};
   }
   for (const SpacePort& port : space.ports) {
-    for (const auto& [group, other] : spaces_) {
-      if (group == space.group || std::ranges::count(other.ports, port.port, &SpacePort::port) == 0) continue;
-      return {StatusCode::kAlreadyExists,
-              "quorate: port " + std::to_string(port.port) + " leads to space " + other.name + " already"};
-    }
+    const auto owner = ports_.find(port.port);
+    if (owner == ports_.end() || owner->second == space.group) continue;
+    return {StatusCode::kAlreadyExists,
+            "quorate: port " + std::to_string(port.port) + " leads to space " + Find(owner->second)->name + " already"};
   }
   return {};
 }
@@ -78,9 +86,8 @@ Status SpaceTable::Put(std::string_view row) {
     return Status::ResourceExhausted("quorate: a fleet has at most " + std::to_string(kSpacesMax) + " spaces");
   }
   Store(SpaceRowKey(space->group), before == nullptr ? "" : RowOf(*before), RowOf(*space));
-  if (before != nullptr) names_.erase(before->name);
-  names_[space->name] = space->group;
-  spaces_[space->group] = *space;
+  if (before != nullptr) Unindex(*before);
+  Index(spaces_[space->group] = *space);
   return {};
 }
 
@@ -88,7 +95,7 @@ Status SpaceTable::Erase(GroupId group, std::uint64_t version) {
   const Space* space = Find(group);
   if (space == nullptr || space->version != version) return errors::FleetChanged();
   tables_.Erase(store::Table::kSpace, SpaceRowKey(group), RowOf(*space));
-  names_.erase(space->name);
+  Unindex(*space);
   spaces_.erase(group);
   ++changes_;
   return {};

@@ -40,12 +40,15 @@ class SpaceTable {
 
  private:
   bool Load(std::string_view key, std::string_view row);
+  void Index(const Space& space);
+  void Unindex(const Space& space);
   Status CheckFree(const Space& space) const;
   void Store(std::string key, const std::string& before, std::string now);  // `before` empty: there was none
 
   Tables& tables_;
   std::map<GroupId, Space> spaces_;
   std::map<std::string, GroupId, std::less<>> names_;
+  std::map<std::uint32_t, GroupId> ports_;
   FleetPolicy policy_;
   Charter charter_;
   std::uint64_t changes_ = 1;

@@ -1,6 +1,8 @@
 #include "coord/txn/hold_index.h"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 namespace quorate::coord::across {
 
@@ -13,30 +15,82 @@ bool Overlap(std::string_view key, std::string_view end, std::string_view other_
   return Covers(key, end, later) && Covers(other_key, other_end, later);
 }
 
+std::string_view LaterEnd(std::string_view end, std::string_view other_end) {
+  constexpr std::string_view kOpen("\0", 1);
+  return end == kOpen || other_end == kOpen ? kOpen : std::max(end, other_end);
+}
+
+HoldIndex::MergedHolds HoldIndex::Merge(const Holds& holds, bool with_single_keys) {
+  MergedHolds merged;
+  for (const Hold& hold : holds) {
+    if (hold.end.empty() ? with_single_keys : Covers(hold.key, hold.end, hold.key)) {
+      (hold.alone ? merged.alone : merged.shared).push_back({hold.of, hold.key, hold.end});
+    }
+  }
+  SortAndJoin(&merged.shared);
+  SortAndJoin(&merged.alone);
+  return merged;
+}
+
+void HoldIndex::SortAndJoin(Spans* spans) {
+  std::ranges::sort(*spans);
+  std::size_t kept = 0;
+  for (const Span next : *spans) {
+    Span* last = kept == 0 ? nullptr : &(*spans)[kept - 1];
+    if (last == nullptr || last->of != next.of || !Covers(last->key, last->end, next.key)) {
+      (*spans)[kept++] = next;
+    } else {
+      last->end = LaterEnd(last->end, next.end);
+    }
+  }
+  spans->resize(kept);
+}
+
+bool HoldIndex::Intersect(const Spans& some, const Spans& others) {
+  const auto [few, many] = some.size() < others.size() ? std::pair(&some, &others) : std::pair(&others, &some);
+  return std::ranges::any_of(*few, [many = many](const Span& one) {
+    const auto meets = [&one](const Span& other) {
+      return one.of == other.of && Overlap(one.key, one.end, other.key, other.end);
+    };
+    const auto next = std::ranges::lower_bound(*many, one);
+    return (next != many->end() && meets(*next)) || (next != many->begin() && meets(*std::prev(next)));
+  });
+}
+
 void HoldIndex::Add(const AttemptId& owner, const Holds& holds) {
-  for (const Hold& hold : holds) SetOf(hold).insert({hold.of, hold.key, hold.end, hold.alone, owner});
+  for (const Hold& hold : holds) {
+    if (hold.end.empty()) singles_.insert({hold.of, hold.key, hold.alone, owner});
+  }
+  MergedHolds ranges = Merge(holds, /*with_single_keys=*/false);
+  if (!ranges.shared.empty() || !ranges.alone.empty()) ranges_[owner] = std::move(ranges);
 }
 
 void HoldIndex::Remove(const AttemptId& owner, const Holds& holds) {
-  for (const Hold& hold : holds) SetOf(hold).erase(Entry{hold.of, hold.key, hold.end, hold.alone, owner});
+  for (const Hold& hold : holds) {
+    if (hold.end.empty()) singles_.erase(Entry{hold.of, hold.key, hold.alone, owner});
+  }
+  ranges_.erase(owner);
 }
 
 std::vector<AttemptId> HoldIndex::AtOddsWith(const Holds& wanted) const {
+  const MergedHolds merged = Merge(wanted, /*with_single_keys=*/true);
   std::vector<AttemptId> owners;
-  for (const Hold& hold : wanted) {
-    const auto meets = [&hold](const Entry& held) {
-      return held.of == hold.of && Overlap(held.key, held.end, hold.key, hold.end);
-    };
-    const auto note = [&](const Entry& held) {
-      if (!held.alone && !hold.alone) return;
-      const auto place = std::ranges::lower_bound(owners, held.owner);
-      if (place == owners.end() || *place != held.owner) owners.insert(place, held.owner);
-    };
-    for (auto it = singles_.lower_bound(Entry{hold.of, hold.key}); it != singles_.end() && meets(*it); ++it) note(*it);
-    for (const Entry& held : ranges_) {
-      if (meets(held)) note(held);
+  for (const bool alone : {false, true}) {
+    for (const Span& span : alone ? merged.alone : merged.shared) {
+      for (auto it = singles_.lower_bound(Entry{span.of, span.key});
+           it != singles_.end() && it->of == span.of && Covers(span.key, span.end, it->key); ++it) {
+        if ((alone || it->alone) && (owners.empty() || owners.back() != it->owner)) owners.push_back(it->owner);
+      }
     }
   }
+  for (const auto& [owner, held] : ranges_) {
+    if (Intersect(merged.alone, held.alone) || Intersect(merged.alone, held.shared) ||
+        Intersect(merged.shared, held.alone)) {
+      owners.push_back(owner);
+    }
+  }
+  std::ranges::sort(owners);
+  owners.erase(std::unique(owners.begin(), owners.end()), owners.end());
   return owners;
 }
 

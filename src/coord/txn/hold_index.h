@@ -1,10 +1,12 @@
 // HoldIndex: who holds what. Two holds are at odds when they have a key in common and one of them is alone.
 //
 // Used by Intents and Claims. Thread rule: the owner's thread. What it answers follows from what is in it, not from
-// the order in which that came. Single keys are looked up; ranges, which are rare, are walked.
+// the order in which that came. Single keys are in one index. Ranges, which are rare, are kept for each owner. Both
+// sides of a comparison are merged first, so its cost is the sum of their sizes and not the product.
 #pragma once
 
 #include <compare>
+#include <map>
 #include <string_view>
 #include <vector>
 
@@ -16,10 +18,12 @@ namespace quorate::coord::across {
 // [key, end) as in RangeRequest.
 bool Covers(std::string_view key, std::string_view end, std::string_view one);
 bool Overlap(std::string_view key, std::string_view end, std::string_view other_key, std::string_view other_end);
+// Returns the end of the union of two ranges that overlap.
+std::string_view LaterEnd(std::string_view end, std::string_view other_end);
 
 class HoldIndex {
  public:
-  // `holds` stay where they are until they are removed.
+  // `holds` are all that the owner has. They stay where they are until they are removed.
   void Add(const AttemptId& owner, const Holds& holds);
   void Remove(const AttemptId& owner, const Holds& holds);
   std::vector<AttemptId> AtOddsWith(const Holds& wanted) const;  // ascending, each once
@@ -28,14 +32,26 @@ class HoldIndex {
   struct Entry {
     Hold::Of of;
     std::string_view key;
-    std::string_view end = {};
     bool alone = false;
     AttemptId owner = {};
     auto operator<=>(const Entry&) const = default;
   };
-  absl::btree_set<Entry>& SetOf(const Hold& hold) { return hold.end.empty() ? singles_ : ranges_; }
+  struct Span {
+    Hold::Of of;
+    std::string_view key, end;  // as in RangeRequest
+    auto operator<=>(const Span&) const = default;
+  };
+  using Spans = std::vector<Span>;  // sorted, disjoint and not empty
+  struct MergedHolds {
+    Spans shared, alone;
+  };
 
-  absl::btree_set<Entry> singles_, ranges_;
+  static MergedHolds Merge(const Holds& holds, bool with_single_keys);
+  static void SortAndJoin(Spans* spans);
+  static bool Intersect(const Spans& some, const Spans& others);
+
+  absl::btree_set<Entry> singles_;
+  std::map<AttemptId, MergedHolds> ranges_;
 };
 
 }  // namespace quorate::coord::across

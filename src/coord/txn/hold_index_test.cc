@@ -1,0 +1,52 @@
+#include "coord/txn/hold_index.h"
+
+#include <gtest/gtest.h>
+#include <rapidcheck.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+namespace quorate::coord::across {
+namespace {
+
+Holds DrawHolds() {
+  const auto key = [] {
+    return std::string(1, *rc::gen::inRange('a', 'k')) + std::string(*rc::gen::inRange(0, 2), '\0');
+  };
+  Holds holds(*rc::gen::inRange(0, 6));
+  for (Hold& hold : holds) {
+    const int shape = *rc::gen::inRange(0, 10);
+    hold = {shape == 0 ? Hold::Of::kLock : Hold::Of::kKeys, *rc::gen::inRange(0, 3) == 0, key(),
+            shape < 5   ? ""
+            : shape < 9 ? key()
+                        : std::string(1, '\0')};
+  }
+  return holds;
+}
+
+TEST(HoldIndexTest, FindsTheOwnersThatComparingEveryPairFinds) {
+  const auto property = [] {
+    std::vector<Holds> owners{DrawHolds(), DrawHolds(), DrawHolds(), DrawHolds()};
+    HoldIndex index;
+    for (std::uint64_t owner = 0; owner < owners.size(); ++owner) index.Add({.number = owner}, owners[owner]);
+    index.Remove({.number = 0}, owners[0]);
+    for (int round = 0; round < 10; ++round) {
+      const Holds wanted = DrawHolds();
+      const auto conflicts = [&wanted](const Hold& held) {
+        return std::ranges::any_of(wanted, [&held](const Hold& one) {
+          return one.of == held.of && (one.alone || held.alone) && Overlap(one.key, one.end, held.key, held.end);
+        });
+      };
+      std::vector<AttemptId> expected;
+      for (std::uint64_t owner = 1; owner < owners.size(); ++owner) {
+        if (std::ranges::any_of(owners[owner], conflicts)) expected.push_back({.number = owner});
+      }
+      RC_ASSERT(index.AtOddsWith(wanted) == expected);
+    }
+  };
+  EXPECT_TRUE(rc::check([&] { *rc::gen::resize(rc::kNominalSize, rc::gen::exec([&] { return property(), true; })); }));
+}
+
+}  // namespace
+}  // namespace quorate::coord::across

@@ -1,0 +1,71 @@
+#include "coord/txn/pending_writes.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "coord/txn/hold_index.h"
+
+namespace quorate::coord::across {
+
+void PendingWrites::IndexNewChanges() {
+  for (; indexed_ < changes_.size(); ++indexed_) {
+    const Change& change = changes_[indexed_];
+    change.erases ? AddDelete(change.key, change.value_or_end) : void(puts_[change.key] = {indexed_});
+  }
+}
+
+void PendingWrites::AddDelete(const std::string& key, const std::string& end) {
+  if (!Covers(key, end, key)) return;
+  for (auto put = puts_.lower_bound(key); put != puts_.end() && Covers(key, end, put->first); ++put) {
+    put->second.deleted = true;
+  }
+  auto joined = deletes_.upper_bound(key);
+  const bool extends = joined != deletes_.begin() && Covers(std::prev(joined)->first, std::prev(joined)->second, key);
+  joined = extends ? std::prev(joined) : deletes_.emplace_hint(joined, key, end);
+  joined->second = LaterEnd(joined->second, end);
+  auto next = std::next(joined);
+  while (next != deletes_.end() && Covers(joined->first, joined->second, next->first)) {
+    joined->second = LaterEnd(joined->second, next->second);
+    next = deletes_.erase(next);
+  }
+}
+
+bool PendingWrites::Deletes(std::string_view key, std::string_view end) const {
+  const auto meets = [&](auto range) { return Overlap(key, end, range->first, range->second); };
+  const auto next = deletes_.upper_bound(key);
+  return (next != deletes_.end() && meets(next)) || (next != deletes_.begin() && meets(std::prev(next)));
+}
+
+bool PendingWrites::Touch(std::string_view key, std::string_view end) {
+  IndexNewChanges();
+  const auto put = puts_.lower_bound(key);
+  return (put != puts_.end() && Covers(key, end, put->first)) || Deletes(key, end);
+}
+
+std::vector<store::KeyValue> PendingWrites::Overlay(std::string_view key, std::string_view end,
+                                                    std::vector<store::KeyValue> stored, bool keys_only, Revision next,
+                                                    store::ReadBudget* budget) {
+  IndexNewChanges();
+  std::erase_if(stored, [this](const store::KeyValue& kv) { return Deletes(kv.key.view(), {}); });
+  std::vector<store::KeyValue> kvs;
+  auto old = stored.begin();
+  for (auto put = puts_.lower_bound(key); put != puts_.end() && Covers(key, end, put->first); ++put) {
+    const Change& change = changes_[put->second.change];
+    if (!budget->Take(change.key.size() + (keys_only ? 0 : change.value_or_end.size()))) break;
+    if (put->second.deleted) continue;
+    while (old != stored.end() && old->key.view() < change.key) kvs.push_back(std::move(*old++));
+    store::KeyValue kv{
+        Bytes::Copy(change.key), keys_only ? Bytes() : Bytes::Copy(change.value_or_end), next, next, 1, change.lease};
+    if (old != stored.end() && old->key.view() == change.key) {
+      kv.create_revision = old->create_revision;
+      kv.version = old->version + 1;
+      ++old;
+    }
+    kvs.push_back(std::move(kv));
+  }
+  std::move(old, stored.end(), std::back_inserter(kvs));
+  return kvs;
+}
+
+}  // namespace quorate::coord::across
