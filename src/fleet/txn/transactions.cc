@@ -131,9 +131,8 @@ const TransactionCounts& Transactions::counts() const {
   return parts_->desk.counts;
 }
 
-void Transactions::CloseGate(std::vector<GroupId> groups, std::uint64_t limit_ms,
-                             std::function<void(Result<Gate>)> done) {
-  across::CloseGate(parts_->desk, std::move(groups), limit_ms, std::move(done));
+void Transactions::CloseGate(std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done) {
+  across::CloseGate(parts_->desk, std::move(groups), limits, std::move(done));
 }
 
 void Transactions::OpenGate(const Gate& gate, std::function<void(Status)> done) {

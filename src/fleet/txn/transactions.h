@@ -35,6 +35,11 @@ struct Gate {
   std::vector<GroupId> groups;
 };
 
+struct GateLimits {
+  std::uint64_t wait_ms = 0;    // how long to wait, with the gate open, for transactions that hold keys
+  std::uint64_t closed_ms = 0;  // after this time, a minute at most, a closed gate opens automatically
+};
+
 class Transactions {
  public:
   using Answered = std::function<void(Result<txn::TransactionAnswer>)>;
@@ -63,9 +68,9 @@ class Transactions {
   const TransactionCounts& counts() const;
 
   // ---- backups: close, pin each space behind a read barrier, open.
-  // New transactions across these spaces wait; done when those under way have ended. After `limit_ms`, a minute at
-  // most, it opens by itself. After an error it is open.
-  void CloseGate(std::vector<GroupId> groups, std::uint64_t limit_ms, std::function<void(Result<Gate>)> done);
+  // Calls `done` when the gate is closed and no transaction holds keys in these spaces. New transactions wait while the
+  // gate is closed. After an error it is open; FAILED_PRECONDITION names the transaction that did not end in time.
+  void CloseGate(std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done);
   // Not ok: it may have opened before, and what was pinned is no backup.
   void OpenGate(const Gate& gate, std::function<void(Status)> done);
 

@@ -73,7 +73,8 @@ void Bank::BackUp() {
   std::vector<GroupId> groups;
   std::ranges::transform(Reads(), std::back_inserter(groups), &txn::Part::group);
   callers_.AtAnyNode([this, groups](Member& member) {
-    member.spaces().transactions().CloseGate(groups, callers_.random.Between(100, 1'500),
+    member.spaces().transactions().CloseGate(groups,
+                                             {callers_.random.Below(5'000), callers_.random.Between(100, 2'500)},
                                              [this](const Result<fleet::Gate>& gate) {
                                                if (gate.ok() && callers_.random.Chance(900)) Pin(*gate, 0, 0);
                                              });

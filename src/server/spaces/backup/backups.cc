@@ -1,6 +1,8 @@
 #include "server/spaces/backup/backups.h"
 
 #include <algorithm>
+#include <set>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -13,7 +15,11 @@
 namespace quorate::server::spaces {
 namespace {
 
-constexpr std::uint64_t kGateMs = 20'000;
+// Longer than the default limit of a transaction with databases, so a backup outlasts one whose program has died.
+constexpr std::uint64_t kOldHoldsWaitNs = 35'000'000'000;
+// The first gate lapses soon, so that a failed pin or the death of this node stops transactions only briefly.
+constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
+constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kPinOfOne = 1, kPinOfAll = 2;  // the lowest two bits of a pin
 constexpr std::uint64_t kKeepEveryNs = 5'000'000'000;
 
@@ -69,27 +75,34 @@ class FleetBackups final : public Backups {
  private:
   using Answer = BackupRelay::Answer;
   using Word = BackupRelay::Word;
+  using Context = coord::RequestContext;
 
   template <class Request>
-  void Serve(const char* method, void (FleetBackups::*answer)(const Request&, const Answer&)) {
+  void Serve(const char* method, void (FleetBackups::*answer)(const Context&, const Request&, const Answer&)) {
     site_.first_group.backend().ServeCalls(
-        method, [this, answer](const coord::RequestContext&, const std::string& encoded, const Answer& done) {
+        method, [this, answer](const Context& context, const std::string& encoded, const Answer& done) {
           Request request;
-          request.ParseFromString(encoded) ? (this->*answer)(request, done) : done(MalformedCall());
+          request.ParseFromString(encoded) ? (this->*answer)(context, request, done) : done(MalformedCall());
         });
   }
 
   // ---- the node that is asked
 
-  void Pin(const v1::PinRequest& request, const Answer& answer) {
-    const auto choose = [this, request, answer](const fleet::Reports& reports) {
+  void Pin(const Context& context, const v1::PinRequest& request, const Answer& answer) {
+    // The wait ends before the call's deadline, so that the client learns which transaction blocks the backup.
+    const std::uint64_t now_ns = site_.now_ns();
+    const std::uint64_t left_ns =
+        context.deadline_ns == 0 ? UINT64_MAX : std::max(context.deadline_ns, now_ns) - now_ns;
+    const std::uint64_t wait_until_ns = now_ns + std::min(kOldHoldsWaitNs, left_ns / 4 * 3);
+    const auto choose = [this, request, wait_until_ns, answer](const fleet::Reports& reports) {
       const Result<v1::BackupParts> parts = Choose(request, reports);
       if (!parts.ok()) return answer(parts.status());
-      PinTogether(*parts, [this, answer, all = *parts](const Status& status) {
-        if (status.ok()) return answer(all.SerializeAsString());
-        TellAll(Word::kUnpin, all.parts(0));
-        answer(status);
-      });
+      PinTogether(*parts, wait_until_ns, kFirstGateMs + kGateMsPerSpace * parts->parts_size(),
+                  [this, answer, all = *parts](const Status& status) {
+                    if (status.ok()) return answer(all.SerializeAsString());
+                    TellAll(Word::kUnpin, all.parts(0));
+                    answer(status);
+                  });
     };
     site_.first_group.backend().ReadBarrier({}, [this, answer, choose](const Status& passed) {
       if (!passed.ok()) return answer(passed);
@@ -119,8 +132,9 @@ class FleetBackups final : public Backups {
     }
     const bool all = request.name().empty();
     if (all || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kFleetGroup, site_.self);
+    const std::set<std::string_view> ignored(request.ignore().begin(), request.ignore().end());
     for (const auto& [group, row] : site_.table().all()) {
-      const bool wanted = all ? std::ranges::count(request.ignore(), row.name) == 0 : row.name == request.name();
+      const bool wanted = all ? !ignored.contains(row.name) : row.name == request.name();
       if (!wanted || row.phase != coord::Space::Phase::kServing) continue;
       if (!fleet::MajorityIsHeard(row.voters, nodes)) {
         return Status::FailedPrecondition("quorate: most copies of space " + row.name + " cannot be reached" +
@@ -140,14 +154,22 @@ class FleetBackups final : public Backups {
   }
 
   // Also one space alone: a transaction that was answered may not have written there yet.
-  void PinTogether(const v1::BackupParts& parts, const fleet::Done& done) {
+  void PinTogether(const v1::BackupParts& parts, std::uint64_t wait_until_ns, std::uint64_t closed_ms,
+                   const fleet::Done& done) {
     if (parts.parts(0).with_log()) return PinEach(parts, done);
     std::vector<GroupId> groups;
     for (const v1::BackupPart& part : parts.parts()) groups.emplace_back(part.space_id());
-    transactions_.CloseGate(std::move(groups), kGateMs, [this, parts, done](const Result<fleet::Gate>& gate) {
+    const auto after_pins = [=, this](const Status& opened) {
+      const bool lapsed = opened.code() == StatusCode::kAborted;
+      if (!lapsed || closed_ms >= kLongGateMs) return done(opened);
+      // This cluster needs more time to pin its spaces.
+      PinTogether(parts, std::max(wait_until_ns, site_.now_ns() + closed_ms * kNsPerMs), 3 * closed_ms, done);
+    };
+    const std::uint64_t wait_ms = (std::max(wait_until_ns, site_.now_ns()) - site_.now_ns()) / kNsPerMs;
+    transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<fleet::Gate>& gate) {
       if (!gate.ok()) return done(gate.status());
-      PinEach(parts, [this, gate = *gate, done](const Status& pinned) {
-        transactions_.OpenGate(gate, [pinned, done](const Status& opened) { done(pinned.ok() ? opened : pinned); });
+      PinEach(parts, [=, this](const Status& pinned) {
+        transactions_.OpenGate(*gate, [=](const Status& opened) { pinned.ok() ? after_pins(opened) : done(pinned); });
       });
     });
   }
@@ -180,7 +202,7 @@ class FleetBackups final : public Backups {
       relay_.Ask(node.id, word, About(part), [](const Result<std::string>&) {});
   }
 
-  void Read(const v1::ReadPartRequest& request, const Answer& answer) {
+  void Read(const Context&, const v1::ReadPartRequest& request, const Answer& answer) {
     const v1::BackupPart& part = request.part();
     if (part.pin() != 0 && kept_ns_.emplace(part.pin(), site_.now_ns()).second) TellAll(Word::kKeep, part);
     const bool last_of_all = (part.pin() & kPinOfAll) != 0 && part.parts_behind() == 0;
@@ -192,7 +214,7 @@ class FleetBackups final : public Backups {
     relay_.Ask(ReplicaId(part.node_id()), Word::kRead, request.SerializeAsString(), pass_on);
   }
 
-  void Deleted(const v1::DeletedRequest&, const Answer& answer) {
+  void Deleted(const Context&, const v1::DeletedRequest&, const Answer& answer) {
     const fleet::Nodes nodes = Listening();
     const auto all = std::make_shared<v1::BackupParts>();
     const fleet::Done one =
@@ -212,7 +234,7 @@ class FleetBackups final : public Backups {
     one({});
   }
 
-  void Plant(const v1::PlantRequest& request, const Answer& answer) {
+  void Plant(const Context&, const v1::PlantRequest& request, const Answer& answer) {
     if (request.space_id() != 0) return nursery_.Add(GroupId(request.space_id()), request.data(), ThenAnswer(answer));
     Result<coord::Space> space = spaces_.NewSpace(request.settings());
     if (!space.ok()) return answer(space.status());
