@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "base/check.h"
+#include "coord/errors.h"
 #include "sim/scheduler.h"
 
 namespace quorate::sim {
@@ -45,8 +46,11 @@ Verdict ModelChecker::OnExecuted(ReplicaId member, const consensus::Entry& entry
       const Result<coord::Command> command = coord::DecodeCommand(entry.payload);
       CHECK(command.ok()) << command.status().message();
       const std::map<std::int64_t, Model::Lease> before = model_.leases();
-      right = model_.Execute(*command);
-      of_members = coord::NeedsMembers(command->body) || std::holds_alternative<coord::PublishMember>(command->body) ||
+      const bool across = coord::RulesOf(command->body).level == coord::kTransactionsLevel ||
+                          coord::ReasonOf(outcome.status) == coord::Reason::kHeld;
+      right = across ? FollowTransaction(*command, outcome) : model_.Execute(*command);
+      of_members = across || coord::NeedsMembers(command->body) ||
+                   std::holds_alternative<coord::PublishMember>(command->body) ||
                    coord::RulesOf(command->body).level == coord::kSpacesLevel;
       const auto stamped = stamped_at_.find(entry.payload.ToString());
       if (right.status.ok()) {
@@ -61,6 +65,32 @@ Verdict ModelChecker::OnExecuted(ReplicaId member, const consensus::Entry& entry
   if (given == right) return std::nullopt;
   return Violation{"model", On(member) + " executed entry " + std::to_string(entry.index.value) + " as: " + given +
                                 "; right: " + right};
+}
+
+// The model knows neither votes nor held keys; sim/txn checks those. It writes a part's branch when the part commits.
+coord::CommandOutcome ModelChecker::FollowTransaction(const coord::Command& command,
+                                                      const coord::CommandOutcome& outcome) {
+  namespace across = coord::across;
+  coord::Envelope envelope;
+  envelope.leader = command.envelope.leader;
+  envelope.cluster_time_ns = command.envelope.cluster_time_ns;
+  coord::CommandOutcome right = model_.Execute({envelope, coord::AdvanceTime{}});
+  if (!outcome.status.ok()) return right;
+  if (const auto* part = std::get_if<coord::PreparePart>(&command.body)) {
+    parts_[across::Decode<across::Terms>(part->terms)->attempt] = part->request;
+  }
+  const auto* settle = std::get_if<coord::SettleParts>(&command.body);
+  if (settle == nullptr) return right;
+  const auto steps = *across::Decode<std::vector<across::Step>>(settle->steps);
+  const auto ends = *across::Decode<std::vector<across::Settled>>(std::get<coord::PartReply>(outcome.body).bytes);
+  for (std::size_t i = 0; i < steps.size(); ++i) {
+    const across::Stage stage = ends.at(i).standing.stage;
+    if (!across::IsCommitted(stage) || !parts_.contains(steps[i].attempt)) continue;
+    const auto request = std::move(parts_.extract(steps[i].attempt).mapped());
+    const auto& branch = stage == across::Stage::kFirst ? request->success : request->failure;
+    right = model_.Execute({envelope, coord::TxnRequest{{}, branch, {}}});
+  }
+  return right;
 }
 
 Verdict ModelChecker::CheckLeases(const coord::Command& command, const std::map<std::int64_t, Model::Lease>& before,

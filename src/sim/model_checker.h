@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "base/result.h"
 #include "consensus/core.h"
 #include "coord/command.h"
+#include "coord/txn/messages.h"
 #include "coord/watch.h"
 #include "sim/checkers.h"
 #include "sim/model.h"
@@ -42,12 +44,14 @@ class ModelChecker {
   const Model& model() const { return model_; }
 
  private:
+  coord::CommandOutcome FollowTransaction(const coord::Command& command, const coord::CommandOutcome& outcome);
   Verdict CheckLeases(const coord::Command& command, const std::map<std::int64_t, Model::Lease>& before,
                       std::uint64_t stamped_at_ns);
 
   Model model_;
-  std::vector<std::string> expected_;                    // by index - 1
-  std::map<std::string, std::uint64_t> stamped_at_;      // by encoded command
+  std::map<coord::across::AttemptId, std::shared_ptr<const coord::TxnRequest>> parts_;  // prepared and not committed
+  std::vector<std::string> expected_;                                                   // by index - 1
+  std::map<std::string, std::uint64_t> stamped_at_;                                     // by encoded command
   std::map<std::int64_t, std::uint64_t> lease_renewed_;  // when a leader received the grant or the last renewal
 };
 

@@ -7,9 +7,10 @@ namespace quorate::txn {
 Attempt::Attempt(std::size_t places, bool classic)
     : all_(static_cast<Places>((std::uint64_t{1} << places) - 1)), classic_(classic) {}
 
-Attempt Attempt::ForAsker(std::size_t places, bool classic, bool in_order) {
+Attempt Attempt::ForAsker(std::size_t places, bool classic, bool in_order, std::size_t first) {
   Attempt attempt(places, classic);
-  attempt.Begin(Phase::kPreparing, Move::Verb::kPrepare, in_order ? 1 : attempt.all_);
+  attempt.first_ = static_cast<std::uint8_t>(first);
+  attempt.Begin(Phase::kPreparing, Move::Verb::kPrepare, in_order ? Places{1} << first : attempt.all_);
   return attempt;
 }
 
@@ -89,7 +90,10 @@ void Attempt::AfterPrepares() {
     const bool nobody_commits = classic_ || asked != all_ || QUORATE_BUG(across_asker_aborts_by_itself);
     return nobody_commits ? Finish(Stage::kAborted, asked) : Begin(Phase::kAsking, Move::Verb::kWithdraw, all_);
   }
-  if (asked != all_) return Send({Move::Verb::kPrepare}, asked + 1);
+  if (asked != all_) {
+    const int next = (first_ + std::popcount(asked)) % std::popcount(all_);
+    return Send({Move::Verb::kPrepare}, Places{1} << next);
+  }
   if (!classic_ || QUORATE_BUG(across_classic_skips_its_decision)) return Finish(ByTheVotes(), all_);
   Begin(Phase::kDeciding, Move::Verb::kFinish, 1, ByTheVotes());
 }

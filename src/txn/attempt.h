@@ -40,8 +40,9 @@ class Attempt {
     kLost,     // the space was deleted
   };
 
-  // `in_order`: one space after the other, so that each Prepare may wait for its keys.
-  static Attempt ForAsker(std::size_t places, bool classic, bool in_order);
+  // `in_order`: one space after the other, so that each Prepare may wait for its keys. It then starts at the place
+  // `first`, goes on to the last place, and continues from place 0. Place 0 decides the classic way in any order.
+  static Attempt ForAsker(std::size_t places, bool classic, bool in_order, std::size_t first = 0);
   static Attempt ForResolver(std::size_t places, bool classic);
 
   void On(const Request& request, const Standing& standing);
@@ -50,6 +51,7 @@ class Attempt {
 
   // For good, once there is one. kForgotten: it cannot be told any more.
   std::optional<Stage> outcome() const { return outcome_; }
+  bool has_lost_a_space() const { return lost_ != 0; }
   bool over() const { return phase_ == Phase::kOver; }  // what is not done by then is left to resolvers
   auto operator<=>(const Attempt&) const = default;
 
@@ -77,6 +79,7 @@ class Attempt {
   Places all_;
   Places lost_ = 0;
   bool classic_;
+  std::uint8_t first_ = 0;
   Phase phase_ = Phase::kPreparing;
   std::uint8_t round_ = 0;
   Tally tally_;  // of this round

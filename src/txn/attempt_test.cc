@@ -20,6 +20,7 @@ struct AttemptScope {
   std::size_t places = 2, resolvers = 1;  // the latter at a time
   int silences = 1;
   bool classic = false, in_order = false;
+  std::size_t first = 0;        // the place that is prepared first
   Attempt::Places deleted = 0;  // may be
 };
 
@@ -31,7 +32,7 @@ class AttemptExplorer {
   std::string Explore() {
     Number({});
     World first;
-    Adopt(&first, 0, {Attempt::ForAsker(scope_.places, scope_.classic, scope_.in_order), {}});
+    Adopt(&first, 0, {Attempt::ForAsker(scope_.places, scope_.classic, scope_.in_order, scope_.first), {}});
     for (Reach(first); !open_.empty() && flaw_.empty(); open_.pop_front()) Expand(*open_.front());
     return flaw_.empty() && told_.size() < 3 ? "not every outcome was reached" : flaw_;
   }
@@ -230,6 +231,25 @@ TEST(AttemptStates, OfTheClassicWay) {
 
 TEST(AttemptStates, OfThreeSpaces) {
   ExpectSound({.places = 3});
+}
+
+TEST(AttemptStates, WithPlaceZeroPreparedLast) {
+  for (const bool classic : {false, true})
+    ExpectSound({.silences = 2, .classic = classic, .in_order = true, .first = 1});
+}
+
+TEST(Attempt, PreparesPlaceZeroLastAndStillLogsTheClassicDecisionThere) {
+  Attempt attempt = Attempt::ForAsker(32, /*classic=*/true, /*in_order=*/true, /*first=*/1);
+  for (std::size_t step = 1; step <= 32; ++step) {
+    const std::vector<Attempt::Request> prepares = attempt.TakeRequests();
+    ASSERT_EQ(prepares.size(), 1U);
+    EXPECT_EQ(prepares[0].place, step % 32);
+    attempt.On(prepares[0], {Attempt::Stage::kPrepared, true, true, true});
+  }
+  const std::vector<Attempt::Request> decisions = attempt.TakeRequests();
+  ASSERT_EQ(decisions.size(), 1U);
+  EXPECT_EQ(decisions[0].place, 0);
+  EXPECT_EQ(decisions[0].move.verb, Attempt::Move::Verb::kFinish);
 }
 
 TEST(AttemptStates, WithASpaceDeletedByForce) {

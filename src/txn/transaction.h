@@ -35,6 +35,7 @@ struct Transaction {
   bool classic = false;           // two rounds, and it blocks while the node that was asked is away
   std::uint64_t deadline_ns = 0;  // of the monotonic clock; 0 = in 7 s
   std::uint64_t reads_bytes = 0;  // about what its parts will answer
+  bool default_last = false;      // set from coord::across::kDefaultLastLevel on
 };
 
 struct PartAnswer {

@@ -1,6 +1,7 @@
 #include "coord/txn/messages.h"
 
 #include "coord/rows.h"
+#include "coord/space/types.h"
 
 namespace quorate::coord {
 
@@ -91,6 +92,10 @@ template struct Codec<Intent>;
 template struct Codec<Claim>;
 template struct Codec<KeptOutcome>;
 template struct Codec<OutcomeBounds>;
+
+std::size_t FirstPlaceOf(const Terms& terms, bool default_last) {
+  return default_last && terms.groups.size() > 1 && terms.groups.front() == kFleetGroup ? 1 : 0;
+}
 
 }  // namespace across
 }  // namespace quorate::coord

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <compare>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -42,6 +43,13 @@ struct Terms {
   bool patient = false;              // it waits for held keys, since it holds none in later spaces
   bool compares_failed = false;      // in an earlier space
 };
+
+// A transaction with databases writes its keys in `default` last, together with its decision. From this feature level
+// on, other transactions also acquire `default` last, so that the two kinds cannot deadlock.
+inline constexpr std::uint32_t kDefaultLastLevel = 11;
+
+// Returns the index in `terms.groups` of the space that a patient attempt prepares first.
+std::size_t FirstPlaceOf(const Terms& terms, bool default_last);
 
 struct BranchAnswer {
   std::uint32_t code = 0;  // a StatusCode: it cannot run

@@ -86,7 +86,8 @@ Status Participant::AdmitPart(const Terms& terms, const Holds& needs) {
   if (intents_.full()) return errors::TooManyRequests();
   if (const auto gate = claims_.ClosedGate(); gate && !QUORATE_BUG(across_gate_lets_through)) {
     // In a later space it would hold what the backup is waiting for.
-    if (terms.patient && terms.groups.front() == state_.admission.group()) obstacle_ = gate;
+    const GroupId first = terms.groups[FirstPlaceOf(terms, state_.level.now() >= kDefaultLastLevel)];
+    if (terms.patient && first == state_.admission.group()) obstacle_ = gate;
     return errors::Held("transactions across spaces wait for a backup to begin");
   }
   const std::vector<AttemptId> holders = intents_.held().AtOddsWith(needs);

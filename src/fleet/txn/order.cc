@@ -72,6 +72,7 @@ OrderPtr Order::Take(Desk& desk, Outbox& outbox, txn::Transaction transaction, T
   order->terms.way = parts.size() == 1                      ? Way::kAlone
                      : transaction.classic && order->writes ? Way::kClassic
                                                             : Way::kVotes;
+  order->first_place = FirstPlaceOf(order->terms, transaction.default_last);
   return order;
 }
 

@@ -43,6 +43,7 @@ struct Order {
   std::string id = {};
   Terms terms = {};
   std::vector<Share> shares = {};  // as terms.groups
+  std::size_t first_place = 0;     // where a patient attempt starts
   bool writes = false;
   bool in_doubt = false;  // it may have happened
   int retries = 0;

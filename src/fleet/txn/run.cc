@@ -17,9 +17,9 @@ void Try(const OrderPtr& order);
 class Asking final : public Proceeding {
  public:
   explicit Asking(const OrderPtr& order)
-      : Proceeding(
-            order->outbox, order->terms,
-            txn::Attempt::ForAsker(order->shares.size(), order->terms.way == Way::kClassic, order->terms.patient)),
+      : Proceeding(order->outbox, order->terms,
+                   txn::Attempt::ForAsker(order->shares.size(), order->terms.way == Way::kClassic, order->terms.patient,
+                                          order->first_place)),
         order_(order),
         votes_(order->shares.size()) {
     terms_.attempt = order->desk.NewAttempt();
@@ -46,6 +46,7 @@ class Asking final : public Proceeding {
   void OnFailure(const txn::Attempt::Request& request, const Status& why) {
     if (why_.ok() || why.code() != StatusCode::kUnavailable) why_ = why;  // what lasts says more than what passes
     const bool perhaps = coord::MayHaveHappened(why) || IsDeleted(why);
+    vote_unheard_ = vote_unheard_ || coord::MayHaveHappened(why);
     attempt_.On(request, perhaps ? Trouble::kSilent : Trouble::kRefused);
   }
 
@@ -66,6 +67,8 @@ class Asking final : public Proceeding {
     }
     // What has committed without its votes being heard is told by the next attempt, as a repeat.
     if (outcome != Stage::kAborted && order.writes) order.in_doubt = true;
+    // A resolver may have committed it in a space that was then deleted by force, and that space can be restored.
+    if (vote_unheard_ && attempt_.has_lost_a_space() && order.writes) order.in_doubt = true;
     if (repeats_ != 0 && yeses_ != 0 && order.retries >= kHalfKnownTries) {
       return order.Fail(
           Status::FailedPrecondition("quorate: transaction " + order.id +
@@ -89,6 +92,7 @@ class Asking final : public Proceeding {
   std::size_t yeses_ = 0, repeats_ = 0;
   Status why_;
   bool awaits_revisions_ = false;
+  bool vote_unheard_ = false;
 };
 
 void Try(const OrderPtr& order) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "coord/space/texts.h"
+#include "coord/txn/messages.h"
 #include "fleet/fleet.h"
 #include "fleet/txn/transactions.h"
 #include "frontend/etcd/services.h"
@@ -86,6 +87,8 @@ class AcrossService::Impl {
 
   void Run(v1::RunRequest& request, const Call& call) {
     call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
+    call->transaction.default_last =
+        fleet_.site().first_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
     call->parts.Swap(request.mutable_parts());
     TakeParts(call, [this, call] { transactions_.Run(std::move(call->transaction), Telling(call)); });
   }

@@ -32,7 +32,7 @@ class SpaceMonitors {
 
   SpaceMonitors(TraceHash& trace, Monitor& first_group) : trace_(trace), first_group_(first_group) {}
 
-  // Where there is one, it sees what the copies of spaces execute, and sim/model does not.
+  // Where there is one, it sees what all groups apply, and sim/model sees the system group only.
   std::function<void(GroupId, ReplicaId copy, const consensus::Entry&, const coord::Machine&,
                      const coord::CommandOutcome&)>
       judge;

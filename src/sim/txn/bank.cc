@@ -24,15 +24,16 @@ std::int64_t SumOf(const std::vector<coord::ResponseOp>& responses) {
 std::vector<txn::Part> Bank::Reads() const {
   std::vector<txn::Part> parts = callers_.Spaces();
   std::erase_if(parts, [](const txn::Part& part) { return std::stoull(part.space.substr(1)) > kSpaces; });
+  if (parts.size() < kSpaces) return {};
+  parts.push_back({std::string(coord::kDefaultSpace), coord::kFleetGroup, {}});
   for (txn::Part& part : parts) part.request.success = {coord::RangeRequest{"account/", "account0"}};
-  if (parts.size() < kSpaces) parts.clear();
   return parts;
 }
 
 void Bank::Audit(const Told& told) {
   callers_.Run({{}, Reads()}, [this, told](const Result<txn::TransactionAnswer>& seen) {
     std::int64_t sum = 0;
-    for (std::size_t space = 0; seen.ok() && space < kSpaces; ++space) sum += SumOf(seen->parts[space].responses);
+    for (std::size_t space = 0; seen.ok() && space <= kSpaces; ++space) sum += SumOf(seen->parts[space].responses);
     if (sum != 0) callers_.cluster.monitor().Report("bank", "a reader finds the sum " + std::to_string(sum));
     told(seen);
   });
@@ -42,10 +43,15 @@ void Bank::Audit(const Told& told) {
 void Bank::Book(const txn::PartAnswer& seen, std::int64_t amount, txn::Part* part) {
   const std::string name = Numbered("account/", callers_.random.Below(kAccountsOfASpace));
   std::string before;
+  Revision modified = 0;
   for (const store::KeyValue& account : AccountsIn(seen.responses)) {
-    if (account.key.view() == name) before = account.value.view();
+    if (account.key.view() != name) continue;
+    before = account.value.view();
+    modified = account.mod_revision;
   }
-  if (before.empty() || callers_.random.Chance(500)) {
+  if (part->group == coord::kFleetGroup) {  // A decision takes plain compares only.
+    part->request.compares = {{coord::Compare::Result::kEqual, coord::Compare::Target::kMod, name, {}, modified, {}}};
+  } else if (before.empty() || callers_.random.Chance(500)) {
     part->unchanged = {{name, {}, seen.revision}};
   } else {
     part->request.compares = {{coord::Compare::Result::kEqual, coord::Compare::Target::kValue, name, {}, 0, before}};
@@ -61,11 +67,15 @@ void Bank::Transfer(const Then& then) {
     SeededRandom& random = callers_.random;
     std::vector<txn::Part> parts = Reads();
     const std::size_t from = random.Below(kSpaces);
-    const std::size_t to = (from + random.Between(1, kSpaces - 1)) % kSpaces;
+    const std::size_t to = (from + random.Between(1, kSpaces)) % (kSpaces + 1);
     const auto amount = static_cast<std::int64_t>(random.Between(1, 3));
     Book(seen->parts[from], -amount, &parts[from]);
     Book(seen->parts[to], amount, &parts[to]);
-    callers_.Run({{}, {parts[from], parts[to]}}, [then](const auto&) { then(); });
+    const Told told = [then](const auto&) { then(); };
+    if (parts[to].group == coord::kFleetGroup && random.Chance(400)) {
+      return callers_.UnderRecord({callers_.NewId(), {parts[from]}}, told, parts[to].request);
+    }
+    callers_.Run({{}, {parts[from], parts[to]}}, told);
   });
 }
 

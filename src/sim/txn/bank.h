@@ -1,5 +1,5 @@
-// Bank: transfers between accounts in the spaces s1 to s3. Their sum is 0 for every reader (`bank`), and in every
-// backup that reads one space after the other behind the gate (`backup`).
+// Bank: transfers between accounts in the spaces s1 to s3 and `default`, by both commit protocols. Their sum is 0 for
+// every reader (`bank`), and in every backup that reads one space after the other behind the gate (`backup`).
 //
 // Owned by across::Clients. Thread rule: one thread.
 #pragma once
@@ -14,7 +14,7 @@ namespace quorate::sim::across {
 
 class Bank {
  public:
-  static constexpr std::size_t kSpaces = 3;
+  static constexpr std::size_t kSpaces = 3;  // beside `default`
   explicit Bank(Callers& callers) : callers_(callers) {}
 
   void Audit(const Told& told);

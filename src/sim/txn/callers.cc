@@ -41,6 +41,7 @@ std::string Callers::NewId() {
 void Callers::Run(txn::Transaction transaction, const Told& told) {
   transaction.classic = classic_;
   transaction.revisions = random.Chance(200);
+  transaction.default_last = !random.Chance(default_first_permille_);
   AtAnyNode([this, transaction = std::move(transaction), told](Member& member) mutable {
     transaction.deadline_ns =
         member.Within(random.Chance(100) ? random.Between(1, 30) * kMillisecond : 5 * kSecond).deadline_ns;
@@ -67,14 +68,17 @@ void Callers::Plainly(const txn::Part& part, const Told& told) {
   });
 }
 
-void Callers::AskLedger(const txn::StoreTransaction& asked, const std::function<void(bool)>& then) {
-  Plainly({{}, coord::kFleetGroup, fleet::across::RequestOf(asked)},
-          [then](const Result<txn::TransactionAnswer>& answer) {
-            if (answer.ok()) then(answer->succeeded);
-          });
+void Callers::AskLedger(const txn::StoreTransaction& asked, coord::TxnRequest program,
+                        const std::function<void(bool)>& then) {
+  const coord::TxnRequest ledger = fleet::across::RequestOf(asked);
+  std::ranges::copy(ledger.compares, std::back_inserter(program.compares));
+  std::ranges::copy(ledger.success, std::back_inserter(program.success));
+  Plainly({{}, coord::kFleetGroup, std::move(program)}, [then](const Result<txn::TransactionAnswer>& answer) {
+    if (answer.ok()) then(answer->succeeded);
+  });
 }
 
-void Callers::UnderRecord(const txn::Transaction& transaction, const Told& told) {
+void Callers::UnderRecord(const txn::Transaction& transaction, const Told& told, const coord::TxnRequest& in_default) {
   const txn::RecordName record{transaction.id};
   std::vector<GroupId> groups;
   std::ranges::transform(transaction.parts, std::back_inserter(groups), &txn::Part::group);
@@ -86,7 +90,7 @@ void Callers::UnderRecord(const txn::Transaction& transaction, const Told& told)
     if (random.Chance(300)) AtAnyNode(finish);  // too early
     const bool yes = prepared.ok() && prepared->succeeded;
     const txn::Decide decision({}, {.id = record.id, .wanted = yes ? txn::Outcome::kCommit : txn::Outcome::kAbort});
-    AskLedger(decision.next(), [=, this](bool written) {
+    AskLedger(decision.next(), yes ? in_default : coord::TxnRequest(), [=, this](bool written) {
       written&& yes ? told(prepared) : told(Status(StatusCode::kAborted, "its record is aborted"));
       if (random.Chance(900)) AtAnyNode(finish);
     });
@@ -97,7 +101,7 @@ void Callers::UnderRecord(const txn::Transaction& transaction, const Told& told)
           record, {.id = {}, .parts = transaction.parts, .deadline_ns = member.Within(kSecond).deadline_ns}, then);
     });
   };
-  AskLedger(txn::Begin({}, {record.id, {}, wall_ms_, wall_ms_ + random.Below(3'000)}).next(), [=, this](bool) {
+  AskLedger(txn::Begin({}, {record.id, {}, wall_ms_, wall_ms_ + random.Below(3'000)}).next(), {}, [=, this](bool) {
     prepare(decide);
     if (random.Chance(300)) Within(20 * kMillisecond, [prepare] { prepare([](const auto&) {}); });
   });

@@ -29,16 +29,18 @@ class Callers {
 
   void Run(txn::Transaction transaction, const Told& told);
   void Plainly(const txn::Part& part, const Told& told);  // as etcd's clients do
-  // As a program with databases does, which may die between any two calls.
-  void UnderRecord(const txn::Transaction& transaction, const Told& told);
+  // As a program with databases does, which may die between any two calls. `in_default` goes with the decision.
+  void UnderRecord(const txn::Transaction& transaction, const Told& told, const coord::TxnRequest& in_default = {});
+  void AskLedger(const txn::StoreTransaction& asked, coord::TxnRequest program,
+                 const std::function<void(bool written)>& then);
 
   Cluster& cluster;
   SeededRandom random;
 
  private:
-  void AskLedger(const txn::StoreTransaction& asked, const std::function<void(bool written)>& then);
-
   const bool classic_;
+  // In some runs, nodes also acquire `default` first, as they do while the cluster's feature level rises.
+  const std::uint64_t default_first_permille_ = random.Chance(300) ? 500 : 0;
   std::uint64_t ids_ = 0;
   std::uint64_t wall_ms_ = 0;  // of the node that was asked last
 };

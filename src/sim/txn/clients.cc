@@ -9,6 +9,7 @@
 #include "sim/fleet/operator.h"
 #include "sim/txn/appenders.h"
 #include "sim/txn/bank.h"
+#include "txn/names.h"
 
 namespace quorate::sim::across {
 namespace {
@@ -57,6 +58,7 @@ class Clients::Running {
                [this] { return appenders_.reading() || !audited_ ? "the last reads are not answered" : ""; }))
       return false;
     appenders_.Judge(witness_);
+    if (!DecideWhileAnotherWaits() || !nothing_left()) return false;
     for (const bool classic : {false, true}) {
       if (!StopAnAsker(classic) || !nothing_left()) return false;
     }
@@ -168,8 +170,42 @@ class Clients::Running {
     return Pass(2 * kSecond);
   }
 
+  // A transaction with databases holds a key in s1. Another one waits for that key, and also needs a key in `default`.
+  // The first one then writes the key in `default`, as its decision does.
+  bool DecideWhileAnotherWaits() {
+    Member& node = *Nodes().front();
+    const coord::TxnRequest write{{}, {coord::PutRequest{"both", {}}}, {}};
+    const txn::Part in_space{"s1", callers_.Spaces().front().group, write};
+    const txn::Part in_default{std::string(coord::kDefaultSpace), coord::kFleetGroup, write};
+    const std::uint64_t wall_ms = static_cast<std::uint64_t>(node.clock().WallNs()) / kMillisecond;
+    const txn::RecordName record{txn::MakeTransactionId(wall_ms, 0)};
+    const auto succeeded = std::make_shared<int>();
+    const Told count = [succeeded](const Result<txn::TransactionAnswer>& told) {
+      *succeeded += told.ok() && told->succeeded;
+    };
+    const auto await = [&](int steps) {
+      return Await("liveness", [&] { return *succeeded < steps ? "a healed cluster refuses a transaction" : ""; });
+    };
+    const auto ask_ledger = [&](const txn::StoreTransaction& asked, coord::TxnRequest program) {
+      callers_.AskLedger(asked, std::move(program), [succeeded](bool written) { *succeeded += written; });
+    };
+    ask_ledger(txn::Begin({}, {record.id, {}, wall_ms, wall_ms + txn::kRepeatableMs}).next(), {});
+    if (!await(1)) return false;
+    node.executor().Post([=, &node] { node.spaces().transactions().Prepare(record, {{}, {in_space}}, count); });
+    if (!await(2)) return false;
+    node.executor().Post([=, &node] {
+      node.spaces().transactions().Run({.id = {}, .parts = {in_default, in_space}, .default_last = true}, count);
+    });
+    if (!Pass(kSecond / 4)) return false;
+    ask_ledger(txn::Decide({}, {.id = record.id, .wanted = txn::Outcome::kCommit}).next(), write);
+    if (!Pass(kSecond)) return false;  // In a deadlock, the other transaction would give up after 1.6 s.
+    if (*succeeded < 3) cluster_.monitor().Report("deadlock", "a decision waits for a transaction that waits for it");
+    return await(4);
+  }
+
   bool KeepsOutcomes() const {
     for (Member* member : Nodes()) {
+      if (member->spaces().fleet().site().first_group.machine().participant().outcomes().oldest_ms() != 0) return true;
       for (const auto& [group, copy] : member->spaces().fleet().copies().all()) {
         if (copy->HostOfAHaltedNode().machine().participant().outcomes().oldest_ms() != 0) return true;
       }

@@ -2,7 +2,8 @@
 // bank's is deleted again and again. Nodes are killed or stopped at the moment when a step has become durable.
 //
 // When all has healed, a node is stopped between its Prepares and their end, once for each way to commit: the classic
-// one must block, the other must not (`blocking`). At last nothing may be left, and two hours later no outcome.
+// one must block, the other must not (`blocking`). A decision with keys in `default` must not wait for a transaction
+// that waits for the decision's other keys (`deadlock`). At last nothing may be left, and two hours later no outcome.
 //
 // Owned by sim/run; without such clients in the scenario it does nothing. Thread rule: one thread.
 #pragma once

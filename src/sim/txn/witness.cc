@@ -57,19 +57,26 @@ void Witness::OnReleased(GroupId group, const Known& part, Stage end) {
   const auto& all = cluster_.monitor().spaces().all();
   std::ostringstream words;
   words << terms.id << "\nasked at member " << terms.attempt.node.value << "\nspaces:";
-  for (const GroupId other : terms.groups)
-    words << ' ' << all.at(other).row.name << " (" << ProtocolName(all.at(other).row.protocol) << ')';
+  for (const GroupId other : terms.groups) {
+    words << ' ' << NameOf(other);
+    if (all.contains(other)) words << " (" << ProtocolName(all.at(other).row.protocol) << ')';
+  }
   words << '\n'
         << (terms.way == Way::kRecord ? "ended as its record says"
             : IsCommitted(end)        ? "committed"
                                       : "aborted");
   const char* way = terms.way == Way::kRecord ? "with databases" : terms.way == Way::kClassic ? "classic" : "one round";
-  recorder->OnHeld(part.since_ns, cluster_.scheduler().now(), terms.attempt.node, all.at(group).row.name, way,
-                   words.str());
+  recorder->OnHeld(part.since_ns, cluster_.scheduler().now(), terms.attempt.node, NameOf(group), way, words.str());
+}
+
+std::string Witness::NameOf(GroupId group) const {
+  if (group == coord::kFleetGroup) return std::string(coord::kDefaultSpace);
+  return cluster_.monitor().spaces().all().at(group).row.name;
 }
 
 bool Witness::WasForced(GroupId group) const {
-  return cluster_.monitor().spaces().all().at(group).row.phase == coord::Space::Phase::kForced;
+  return group != coord::kFleetGroup &&
+         cluster_.monitor().spaces().all().at(group).row.phase == coord::Space::Phase::kForced;
 }
 
 std::size_t Witness::held() const {
@@ -83,11 +90,11 @@ std::size_t Witness::held() const {
 
 std::string Witness::Leftover() const {
   for (const auto& [group, space] : spaces_) {
-    const SpaceMonitors::Watched& watched = cluster_.monitor().spaces().all().at(group);
+    const bool listed = group == coord::kFleetGroup || cluster_.monitor().spaces().all().at(group).listed;
     for (const auto& [attempt, known] : space.attempts) {
-      if (WasForced(group) || (!watched.listed && known.stage == Stage::kAborted)) continue;
+      if (WasForced(group) || (!listed && known.stage == Stage::kAborted)) continue;
       std::ostringstream out;
-      out << "space " << watched.row.name << " keeps attempt " << attempt.number << " of member " << attempt.node.value
+      out << "space " << NameOf(group) << " keeps attempt " << attempt.number << " of member " << attempt.node.value
           << " (" << known.terms.id << ") at stage " << static_cast<int>(known.stage) << " since "
           << known.since_ns / kMillisecond << " ms";
       return out.str();

@@ -45,6 +45,7 @@ class Witness {
   };
   void OnExecuted(GroupId group, ReplicaId copy, const consensus::Entry& entry, const coord::Machine& machine,
                   const coord::CommandOutcome& outcome);
+  std::string NameOf(GroupId group) const;
   void TellSteps(const coord::CommandBody& body, Member& at) const;
   void OnReleased(GroupId group, const Known& part, Stage end);
 
