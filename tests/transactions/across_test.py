@@ -4,12 +4,16 @@
 Usage: across_test.py [case...]
 """
 import atexit
+import base64
 import concurrent.futures
 import functools
+import http.client
 import json
 import pathlib
 import socket
 import subprocess
+import threading
+import time
 import types
 import urllib.request
 
@@ -19,6 +23,7 @@ from cluster import Proxy
 
 CHEAP_HASHES = ["--bcrypt-cost", "4"]
 HURRIED = {"Grpc-Timeout": "300m"}
+SNAPSHOT_WAITS_SECONDS = 4
 
 
 @functools.cache
@@ -177,38 +182,139 @@ def a_read_that_has_waited_sees_no_write_without_the_transaction_before_it():
     assert seen == [[True, True]] * 3, seen
 
 
-def a_backup_lets_a_transaction_with_databases_reach_its_later_spaces():
-    bank = shared()
-    earlier, middle, _ = sorted(SPACES, key=lambda name: int(bank.transact(part(name))["parts"][0]["space_id"]))
-    first = bank.hold(part(middle, put("gate", 1)))
-    name = bank.ask("dtx/begin", {"id": new_id(), "limit_ms": 3_600_000})["id"]
+def meets_the_gate(bank):
+    answer = bank.once("dtx/run", {"parts": [part(space, put("probe", 1)) for space in SPACES]}, headers=HURRIED)
+    return "wait for a backup" in answer.get("message", "")
 
-    def prepare():
-        vote = bank.once("dtx/prepare", {"id": name, "parts": [part(space, put("gate", 2)) for space in SPACES]})
-        return (vote.get("succeeded") or "wait for a backup" in vote["message"]) and vote
+
+def release(bank, name, *spaces):
+    bank.ask("dtx/abort", {"id": name})
+    bank.ask("dtx/finish", {"id": name, "spaces": spaces})
+
+
+def a_backup_that_waits_for_an_old_transaction_names_it_and_stops_no_other():
+    bank = shared()
+    name = bank.hold(part("eu", put("old", 1)))
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        second = pool.submit(wait_for, "the votes", prepare)
-        wait_for("its first vote", lambda: any(held["space"] == earlier for held in bank.call("dtx/held").get("parts", [])))
-        pin = pool.submit(bank.quorate, "snapshot", "save", bank.directory / "all.snap", "--all-spaces")
-        wait_for("the gate", lambda: "wait for a backup" in bank.once(
-            "dtx/run", {"parts": [part(earlier, put("probe", 1)), part("default", put("probe", 1))]}, headers=HURRIED).get("message", ""))
-        bank.ask("dtx/abort", {"id": first})
-        vote = second.result()
-        assert bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT" and vote.get("succeeded"), vote
-        pin.result()
-    assert bank.read("gate") == ["2"] * 3
+        patient = pool.submit(bank.quorate, "snapshot", "save", bank.directory / "all.snap", "--all-spaces")
+        hurried = pool.submit(wait_for, "its name", lambda: f"blocked by transaction {name}" in bank.once(
+            "backups/pin", {}, headers={"Grpc-Timeout": "1S"})["message"])
+        while not hurried.done():
+            assert not meets_the_gate(bank)
+        assert hurried.result() and bank.transact(*(part(space, put("beside", 1)) for space in SPACES))["succeeded"]
+        release(bank, name, "eu")
+        patient.result()
 
 
-def a_plain_snapshot_has_what_was_answered_and_not_yet_written():
+def a_backup_opens_its_gate_again_if_a_new_transaction_keeps_its_keys():
+    bank = shared()
+    held = [bank.hold(part("eu", put(new_id(), 1)))]
+
+    def replace_the_holder():
+        held.append(bank.hold(part("eu", put(new_id(), 1))))
+        release(bank, held.pop(0), "eu")
+        return any(meets_the_gate(bank) for _ in range(20))
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        backup = pool.submit(bank.ask, "backups/pin", {})
+        wait_for("the gate to close", replace_the_holder)
+        assert bank.transact(*(part(space, put("beside", 2)) for space in SPACES))["succeeded"] and not backup.done()
+        release(bank, held.pop(), "eu")
+        assert backup.result().get("parts"), backup.result()
+
+
+def a_backup_lets_a_transaction_with_databases_reach_its_later_spaces():
+    """Some transaction is always between two of its spaces, so a gate that stopped it there would never drain."""
+    bank, stop, committed = shared(), threading.Event(), []
+
+    def work():
+        while not stop.is_set():
+            name = bank.hold(*(part(space, put("gate", 1)) for space in SPACES))
+            committed.append(bank.ask("dtx/decide", {"id": name})["outcome"])
+            bank.ask("dtx/finish", {"id": name, "spaces": list(SPACES)})
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        workers = [pool.submit(work) for _ in range(3)]
+        try:
+            wait_for("transactions", lambda: len(committed) >= 3)
+            bank.quorate("snapshot", "save", bank.directory / "all.snap", "--all-spaces")
+        finally:
+            stop.set()
+    assert [worker.result() for worker in workers] == [None] * 3 and set(committed) == {"COMMIT"}, committed
+
+
+def a_plain_snapshot_waits_for_the_transactions_that_hold_keys():
     bank = shared()
 
-    def saved_whole():
-        before = int(bank.put("eu", "saved", "")["header"]["revision"])
-        assert bank.ask("dtx/decide", {"id": bank.hold(part("eu", put("saved", 1)))})["outcome"] == "COMMIT"
-        bank.quorate("snapshot", "save", bank.directory / "eu.snap", "--space", "eu", at=bank.members[0])
-        status = subprocess.check_output([QUORATE, "snapshot", "status", bank.directory / "eu.snap", "--json"])
-        return json.loads(status)["revision"] > before
-    assert saved_whole() or saved_whole()  # a machine that stands still outlasts a snapshot's patience
+    def try_once():
+        value = new_id()
+        name = bank.hold(part("eu", put("saved", value)))
+        begun = time.monotonic()
+        connection = http.client.HTTPConnection(bank.members[0].etcd, timeout=PATIENCE_SECONDS)
+        connection.request("POST", "/v3/maintenance/snapshot", "{}", {"quorate-space": "eu"})
+        bank.put("eu", "after the snapshot was requested", "1")
+        assert bank.ask("dtx/decide", {"id": name})["outcome"] == "COMMIT"
+        bank.ask("dtx/finish", {"id": name, "spaces": ["eu"]})
+        stalled = time.monotonic() - begun >= SNAPSHOT_WAITS_SECONDS  # Then the snapshot rightly went ahead, and this try shows nothing.
+        saved = b"".join(base64.b64decode(json.loads(line)["result"].get("blob", "")) for line in connection.getresponse())
+        connection.close()
+        assert stalled or value.encode() in saved
+        return not stalled
+    wait_for("a try without a stall", try_once)
+
+
+def a_run_that_waits_in_a_space_holds_nothing_in_default(*flags, holds_default=False):
+    with Bank(1, flags=flags) as bank, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        bank.create("eu")
+        bank.wait_for_transactions("eu", "default")
+        retries = bank.members[0].metric("quorate_transactions_retries_total")
+        name = bank.hold(part("eu", put("both", "decided")))
+        waiting = pool.submit(bank.transact, *(part(space, put("both", "run")) for space in ("default", "eu")))
+        wait_for("the conflict", lambda: bank.members[0].metric("quorate_transactions_retries_total") > retries)
+
+        def default_is_held():
+            return any(one["space"] == "default" for one in bank.call("dtx/held")["parts"])
+        wait_for("it to wait", lambda: all(default_is_held() == holds_default for _ in range(100)))
+        assert bank.ask("dtx/decide", {"id": name, "success": [put("both", "decided")]})["outcome"] == "COMMIT"
+        assert waiting.result()["succeeded"] and bank.read("both", ["default", "eu"]) == ["run"] * 2
+
+
+def below_level_11_a_run_acquires_default_first():
+    a_run_that_waits_in_a_space_holds_nothing_in_default("--feature-level-max", "10", holds_default=True)
+
+
+def a_part_without_rights_is_refused_before_anything_is_logged():
+    with Bank(2, flags=CHEAP_HASHES) as bank:
+        bank.create("open", "--on", "n1")
+        bank.create("closed", "--on", "n2")
+        bank.wait_for_transactions("open", "closed")
+        name = bank.ask("dtx/begin", {"id": new_id(), "limit_ms": 3_600_000})["id"]
+        _, ann = add_users(bank, "closed")
+        root, stranger = ({"Authorization": token} for token in add_users(bank, "default"))
+
+        def applied():
+            spaces = [bank.call("spaces/describe", {"name": space}, headers=root)["space"] for space in ("open", "closed")]
+            return [space["copies"][0]["applied"] for space in spaces], bank.call("maintenance/status", headers=root)["raftAppliedIndex"]
+
+        def nothing_is_logged():  # Tokens make the leaders log the time now and then.
+            before = applied()
+            for member in bank.members:  # One has the replica, and the other forwards.
+                for token, words in (("", "user name is empty"), ("bad.1", "invalid auth token"), (ann, "permission denied")):
+                    parts = [part("open", put("k", 1)), part("closed", put("k", 1), {"request_range": below("ann")}, token=token)]
+                    refused(bank.transact(*parts, at=member), words)
+                    refused(bank.ask("dtx/prepare", {"id": name, "parts": parts}, headers=root, at=member), words)
+                refused(bank.ask("dtx/prepare", {"id": name, "parts": parts[:1]}, headers=stranger, at=member), "permission denied")
+            return applied() == before
+        wait_for("refusals that log nothing", nothing_is_logged)
+        assert bank.transact(part("open", put("k", 1)), part("closed", put("ann/k", 1), token=ann))["succeeded"]
+
+
+def a_part_that_visits_the_same_keys_too_often_is_refused():
+    bank = shared()
+    for batch in range(10):
+        bank.ask("kv/txn", {"success": [put(f"many/{batch}/{i}", 1) for i in range(100)]}, space="us")
+    count = {"request_range": {**below("many"), "count_only": True}}
+    for nested in ({"success": [count] * 64}, {"compare": [{**below("many"), "target": "VERSION", "result": "GREATER"}] * 64}):
+        refused(bank.transact(part("eu", put("many", 1)), part("us", *[{"request_txn": nested}] * 64)), "too often")
+    assert bank.transact(part("eu", get("many")), part("us", *[count] * 128))["succeeded"] and bank.get("eu", "many") is None
 
 
 def kept_outcomes_have_a_quota_that_refuses_no_repeat_and_no_plain_write():
@@ -410,6 +516,9 @@ if __name__ == "__main__":
          bad_requests_change_nothing, a_space_that_is_deleted_meanwhile_ends_what_it_has_begun, a_file_of_steps_takes_several_spaces,
          the_library_does_what_its_header_promises, each_space_has_its_own_users, a_signed_token_is_of_one_space_too,
          a_certificate_is_of_the_space_that_it_names, a_read_that_has_waited_sees_no_write_without_the_transaction_before_it,
-         a_backup_lets_a_transaction_with_databases_reach_its_later_spaces, a_plain_snapshot_has_what_was_answered_and_not_yet_written,
+         a_backup_lets_a_transaction_with_databases_reach_its_later_spaces, a_plain_snapshot_waits_for_the_transactions_that_hold_keys,
+         a_backup_that_waits_for_an_old_transaction_names_it_and_stops_no_other, a_backup_opens_its_gate_again_if_a_new_transaction_keeps_its_keys,
+         a_run_that_waits_in_a_space_holds_nothing_in_default, below_level_11_a_run_acquires_default_first,
+         a_part_without_rights_is_refused_before_anything_is_logged, a_part_that_visits_the_same_keys_too_often_is_refused,
          kept_outcomes_have_a_quota_that_refuses_no_repeat_and_no_plain_write,
          those_that_wait_have_room_for_their_answers_and_leave_some_to_others])

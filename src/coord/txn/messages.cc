@@ -37,6 +37,8 @@ inline constexpr auto kFields<across::Hold> =
 template <>
 inline constexpr auto kFields<across::Question> = std::tuple(&across::Question::part, &across::Question::since);
 template <>
+inline constexpr auto kFields<across::Precheck> = std::tuple(&across::Precheck::part);
+template <>
 inline constexpr auto kFields<across::Held> =
     std::tuple(&across::Held::terms, &across::Held::since_ms, &across::Held::keys);
 template <>
@@ -86,6 +88,7 @@ template struct Codec<Vote>;
 template struct Codec<std::vector<Step>>;
 template struct Codec<std::vector<Settled>>;
 template struct Codec<Question>;
+template struct Codec<Precheck>;
 template struct Codec<std::vector<Held>>;
 template struct Codec<TurnedAway>;
 template struct Codec<Intent>;

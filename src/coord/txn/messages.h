@@ -89,6 +89,11 @@ struct Question {
   std::string part = {};  // a PreparePart
   Revision since = 0;
 };
+// Asks whether the caller may run a part, without reading a key. The answer is empty or a refusal. No Precheck decodes
+// as a Question, so 0.6.1 answers errors::NoPartMessage().
+struct Precheck {
+  std::string part;  // a PreparePart
+};
 struct Held {
   Terms terms;
   std::int64_t since_ms = 0;

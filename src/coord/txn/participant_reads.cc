@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "coord/fields.h"
+#include "coord/plan.h"
 #include "coord/state.h"
 #include "coord/txn/needs.h"
 #include "coord/txn/participant.h"
@@ -15,12 +16,27 @@ constexpr std::size_t kListedPartsMax = 256;
 constexpr std::size_t kListedKeysMax = 16;
 constexpr std::size_t kListedKeyBytesMax = 256;
 
-Result<PreparePart> ReadablePart(const State& state, const Identity& who, const Question& question) {
-  const Bytes memory = Bytes::Copy(question.part);
+std::optional<PreparePart> DecodePart(std::string_view encoded) {
+  const Bytes memory = Bytes::Copy(encoded);
   BodyReader in(memory);
   PreparePart part;
   DecodeBody(&in, &part);
-  if (!in.Done() || !IsReadOnly(*part.request)) return errors::NoPartMessage();
+  return in.Done() ? std::optional(std::move(part)) : std::nullopt;
+}
+
+Result<PartReply> AnswerPrecheck(const State& state, const Identity& who, std::string_view encoded) {
+  const std::optional<Precheck> precheck = Decode<Precheck>(encoded);
+  const std::optional<PreparePart> part = precheck ? DecodePart(precheck->part) : std::nullopt;
+  if (!part) return errors::NoPartMessage();
+  const CommandBody body = *part;
+  RETURN_IF_ERROR(state.access.CheckCommand(who, Plan(body)));
+  return PartReply{};
+}
+
+Result<PreparePart> ReadablePart(const State& state, const Identity& who, const Question& question) {
+  std::optional<PreparePart> decoded = DecodePart(question.part);
+  if (!decoded || !IsReadOnly(*decoded->request)) return errors::NoPartMessage();
+  PreparePart part = *std::move(decoded);
   RETURN_IF_ERROR(state.admission.JudgeRead(who, *part.request));
   for (const Unchanged& range : part.unchanged) RETURN_IF_ERROR(state.access.CheckRead(who, range.key, range.end));
   return part;
@@ -83,7 +99,7 @@ std::vector<AttemptId> Participant::ObstaclesOf(const Identity& who, const Query
 
 Result<PartReply> Participant::Answer(const Identity& who, const PartQuery& query, store::ReadSet* reads) const {
   const std::optional<Question> question = Decode<Question>(query.bytes);
-  if (!question) return errors::NoPartMessage();
+  if (!question) return AnswerPrecheck(state_, who, query.bytes);
   if (question->part.empty()) {
     RETURN_IF_ERROR(state_.access.CheckAdmin(who));
     return PartReply{Encode(OldestHeld(intents_))};

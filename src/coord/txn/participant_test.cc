@@ -2,6 +2,7 @@
 
 #include "coord/command_testing.h"
 #include "coord/lock/locks_testing.h"
+#include "coord/txn/precheck.h"
 
 namespace quorate::coord::across {
 namespace {
@@ -167,6 +168,46 @@ TEST_F(ParticipantTest, AGateStopsOnlyPreparesAndSaysWhenItHasOpenedByItself) {
   m_.time_ns += kSecond;
   Prepare(3, {});
   EXPECT_FALSE(Do(SetGate{8, 0}).status.ok());
+}
+
+TEST_F(ParticipantTest, OnlyTheSpaceThatIsAcquiredFirstLetsAPartWaitAtTheGate) {
+  Do(SetGate{7, 1'000});
+  Terms terms = TermsOf(1);  // This machine is `default`.
+  terms.patient = true;
+  const auto waits = [&] {
+    const CommandOutcome outcome = Do(PartOf(terms, {}));
+    EXPECT_EQ(ReasonOf(outcome.status), Reason::kHeld);
+    return std::holds_alternative<PartReply>(outcome.body);
+  };
+  Do(RaiseFeatureLevel{kDefaultLastLevel - 1, {}});
+  EXPECT_TRUE(waits());
+  Do(RaiseFeatureLevel{kDefaultLastLevel, {}});
+  EXPECT_FALSE(waits());
+  EXPECT_EQ(FirstPlaceOf(terms, /*default_last=*/true), 1U);
+  terms.groups = {GroupId(2), GroupId(3)};
+  EXPECT_EQ(FirstPlaceOf(terms, /*default_last=*/true), 0U);
+}
+
+TEST_F(ParticipantTest, APrecheckRefusesWhatApplyRefusesAndWaitsForNoHeldKey) {
+  Prepare(1, {PutOf("a")});
+  for (const char* user : {"root", "ann"}) Do(AddUser{user, "hash", false});
+  Do(AddRole{"r"});
+  Do(GrantPermission{"r", {Permission::Type::kReadWrite, "a", "b"}});
+  Do(GrantRole{"root", "root"});
+  Do(GrantRole{"ann", "r"});
+  ASSERT_TRUE(Do(AuthEnable{}).status.ok());
+  const auto precheck = [this](const std::string& user, const TxnRequest& request,
+                               const std::vector<Unchanged>& ranges) {
+    const Identity who{user, m_->auth().revision()};
+    const PartQuery query = PrecheckOf(request, ranges);
+    EXPECT_FALSE(Decode<Question>(query.bytes).has_value());
+    EXPECT_THAT(m_->participant().ObstaclesOf(who, query), testing::IsEmpty());
+    return ReasonOf(m_->participant().Answer(who, query, nullptr).status());
+  };
+  EXPECT_EQ(precheck("ann", Doing({PutOf("a")}), {}), Reason::kNone);
+  EXPECT_EQ(precheck("", {}, {}), Reason::kUserNameEmpty);
+  EXPECT_EQ(precheck("ann", {{}, {}, {PutOf("b")}}, {}), Reason::kPermissionDenied);
+  EXPECT_EQ(precheck("ann", {}, {{"a", "c", 1}}), Reason::kPermissionDenied);
 }
 
 TEST_F(ParticipantTest, ARepeatGetsItsFirstAnswerFromTheDiskWhateverAlarmsSay) {

@@ -39,6 +39,7 @@ class Desk {
   // `work` for 0 to count - 1, some at a time; `done` with the first failure, when all have ended.
   void ForEach(std::size_t count, std::function<void(std::size_t, Done)> work, Done done);
   void LetGoOfUnused();
+  bool MayHaveUsers(GroupId group) { return BackendOf(group).cluster().auth_enabled; }  // as far as this node knows
 
   coord::RequestContext AsServer() const { return {now_ns() + kPatienceNs, coord::ServerIdentity()}; }
   std::uint64_t now_ns() const { return site.now_ns(); }

@@ -17,6 +17,16 @@ constexpr std::uint64_t kLongestLimitNs = 60'000 * kMs;
 constexpr std::uint64_t kMarginNs = 200 * kMs;  // for the client to hear why
 constexpr std::uint64_t kRetryPauseNs = 20 * kMs;
 
+// By names, since a restored space is another group. Not of tokens, which a client may have renewed.
+std::uint64_t DigestOfShare(const Order::Share& share) {
+  const std::string digits = txn::DigestOf(share.space + '/' + share.encoded);
+  std::uint64_t digest = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
+  return (digest ^ digest >> 32) * 0x9e3779b97f4a7c15;  // stirred, or small changes in two parts could cancel out
+}
+
+}  // namespace
+
 Status CheckParts(const std::vector<txn::Part>& parts) {
   if (parts.empty() || parts.size() > txn::kPartsMax) {
     return Status::InvalidArgument("quorate: a transaction has 1 to " + std::to_string(txn::kPartsMax) + " spaces");
@@ -28,22 +38,22 @@ Status CheckParts(const std::vector<txn::Part>& parts) {
   return {};
 }
 
-// By names, since a restored space is another group. Not of tokens, which a client may have renewed.
-std::uint64_t DigestOfShare(const Order::Share& share) {
-  const std::string digits = txn::DigestOf(share.space + '/' + share.encoded);
-  std::uint64_t digest = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
-  return (digest ^ digest >> 32) * 0x9e3779b97f4a7c15;  // stirred, or small changes in two parts could cancel out
-}
-
-}  // namespace
-
-OrderPtr Order::Take(Desk& desk, Outbox& outbox, txn::Transaction transaction, Transactions::Answered done) {
-  const std::uint64_t now = desk.now_ns();
+std::uint64_t GiveUpTimeNs(const txn::Transaction& transaction, std::uint64_t now_ns) {
   const std::uint64_t left = transaction.deadline_ns == 0
                                  ? kUsualLimitNs
-                                 : std::clamp(transaction.deadline_ns, now, now + kLongestLimitNs) - now;
-  auto order = std::make_shared<Order>(Order{desk, outbox, std::move(done), now + left - std::min(kMarginNs, left / 10),
+                                 : std::clamp(transaction.deadline_ns, now_ns, now_ns + kLongestLimitNs) - now_ns;
+  return now_ns + left - std::min(kMarginNs, left / 10);
+}
+
+// An earlier request with the same id may have committed.
+Status SpaceDoesNotAnswer(const Status& silence) {
+  return coord::errors::Make(
+      coord::Reason::kNoLeader, StatusCode::kUnavailable,
+      "quorate: a space does not answer, and this try has changed nothing: " + silence.message());
+}
+
+OrderPtr Order::Take(Desk& desk, Outbox& outbox, txn::Transaction transaction, Transactions::Answered done) {
+  auto order = std::make_shared<Order>(Order{desk, outbox, std::move(done), GiveUpTimeNs(transaction, desk.now_ns()),
                                              transaction.revisions, std::move(transaction.id)});
   std::vector<txn::Part>& parts = transaction.parts;
   if (const Status sound = CheckParts(parts); !sound.ok()) {
@@ -130,9 +140,7 @@ void Order::Fail(const Status& why) {
     told = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
                                "quorate: what became of transaction " + id + " is not known yet: " + why.message());
   } else if (IsSilence(why)) {
-    // An earlier request with its id may have committed.
-    told = coord::errors::Make(coord::Reason::kNoLeader, StatusCode::kUnavailable,
-                               "quorate: a space does not answer, and this try has changed nothing: " + why.message());
+    told = SpaceDoesNotAnswer(why);
   }
   ++(in_doubt ? desk.counts.unknown : desk.counts.refused);
   desk.After(0, [to = std::exchange(done, nullptr), told] { to(told); });

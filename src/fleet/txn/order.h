@@ -50,6 +50,13 @@ struct Order {
 };
 using OrderPtr = std::shared_ptr<Order>;
 
+// Refuses too few or too many parts, and two parts for one space.
+Status CheckParts(const std::vector<txn::Part>& parts);
+// Returns when the node gives up on a transaction: early enough that the client still learns the reason.
+std::uint64_t GiveUpTimeNs(const txn::Transaction& transaction, std::uint64_t now_ns);
+// Returns the error for the client if a space is silent and nothing has been written.
+Status SpaceDoesNotAnswer(const Status& silence);
+
 // Runs it, by as many attempts as it takes.
 void Run(const OrderPtr& order);
 

@@ -7,6 +7,7 @@
 #include "fleet/fleet.h"
 #include "fleet/remote/share.h"
 #include "fleet/txn/gate.h"
+#include "fleet/txn/precheck.h"
 #include "fleet/txn/records.h"
 #include "fleet/txn/resolver.h"
 
@@ -86,6 +87,10 @@ Transactions::Transactions(Fleet& fleet, coord::Spaces& spaces) : parts_(std::ma
 }
 
 Transactions::~Transactions() = default;
+
+void Transactions::Precheck(const txn::Transaction& transaction, std::function<void(Status)> done) {
+  across::PrecheckParts(parts_->desk, transaction, std::move(done));
+}
 
 void Transactions::Run(txn::Transaction transaction, Answered done) {
   if (const auto order = parts_->Take(std::move(transaction), std::move(done))) across::Run(order);

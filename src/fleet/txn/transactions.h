@@ -49,6 +49,10 @@ class Transactions {
   Transactions(const Transactions&) = delete;
   Transactions& operator=(const Transactions&) = delete;
 
+  // Authenticates and authorizes each part. Call it before any work that grows with the data. After an error nothing
+  // was proposed. `done` may run before this returns; `transaction` is not used afterwards.
+  void Precheck(const txn::Transaction& transaction, std::function<void(Status)> done);
+
   // After an error of which coord::MayHaveHappened, the same id tells; after any other this call has changed nothing.
   // ALREADY_EXISTS: the id was used for something else. The number of operations and bytes is the caller's to bound;
   // the node bounds all together, and those of one set of spaces take no more than they leave to the others.

@@ -167,7 +167,9 @@ class AcrossService::Impl {
         part->who = WhoAsks(*call, *part, wire.token());
         parts.push_back(*std::move(part));
       }
-      WhenAnswerFits(call, std::move(then));
+      transactions_.Precheck(call->transaction, [this, call, then = std::move(then)](const Status& allowed) mutable {
+        allowed.ok() ? WhenAnswerFits(call, std::move(then)) : call->answer(allowed);
+      });
     });
   }
 
@@ -175,11 +177,13 @@ class AcrossService::Impl {
     txn::Transaction& transaction = call->transaction;
     transaction.reads_bytes = call->reserved;
     if (call->reserved != 0) return then();
-    WeighReads(spaces_, transaction.parts, std::min(transaction.deadline_ns, fleet_.site().now_ns() + kWeighingNs),
-               [call, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](std::uint64_t bytes) {
-                 if (alive.expired()) return;
-                 bytes > kUnreservedBytesMax ? call->answer(frontend::etcd::WantRoom(bytes)) : then();
-               });
+    WeighReads(
+        spaces_, transaction.parts, std::min(transaction.deadline_ns, fleet_.site().now_ns() + kWeighingNs),
+        [call, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
+          if (alive.expired()) return;
+          if (!bytes.ok()) return call->answer(bytes.status());
+          *bytes > kUnreservedBytesMax ? call->answer(frontend::etcd::WantRoom(*bytes)) : then();
+        });
   }
 
   coord::Credential WhoAsks(const AcrossAsking& call, const txn::Part& part, const std::string& token) {

@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "base/prefix.h"
+#include "coord/txn/precheck.h"
 #include "frontend/etcd/services.h"
 #include "txn/ledger.h"
 
@@ -69,15 +70,19 @@ std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& c
 }
 
 // Parts join a record only at the word of one who may decide it, or a stranger's could take the place of the program's.
-// Rights are judged in all branches, so one that is never taken asks for them.
+// Apply does not repeat this check, so it follows a read barrier.
 void PrepareSpaces(Services& services, std::string_view message, const Reply& reply) {
   const std::string ledger(txn::kLedgerPrefix);
   coord::TxnRequest may_decide;
-  may_decide.failure.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
-  ProposeThen(services.wiring.backend, std::move(may_decide), reply,
-              [&services, kept = std::string(message), reply](const coord::CommandOutcome&) {
-                AskAcross("Transactions/Prepare", services.wiring, kept, reply);
-              });
+  may_decide.success.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
+  auto prepare = [&services, kept = std::string(message), reply](const coord::PartReply&, Revision) {
+    AskAcross("Transactions/Prepare", services.wiring, kept, reply);
+  };
+  coord::Backend& backend = services.wiring.backend;
+  WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
+               [&backend, query = coord::across::PrecheckOf(may_decide, {}), reply, prepare = std::move(prepare)] {
+                 ReadThen<coord::PartReply>(backend, query, reply, prepare);
+               });
 }
 
 void FinishSpaces(Services& services, std::string_view message, const Reply& reply) {

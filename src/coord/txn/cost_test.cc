@@ -1,0 +1,172 @@
+// Applies the commands of transactions and of the space table at sizes N and 10N, and compares their costs.
+#include "base/testing/cost.h"
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "coord/machine_test_util.h"
+#include "coord/space/rows.h"
+#include "coord/txn/participant.h"
+#include "coord/txn/precheck.h"
+
+namespace quorate::coord::across {
+namespace {
+
+using OpAt = std::function<RequestOp(const std::string& key)>;
+
+// A space whose commands must all succeed.
+class CostedSpace {
+ public:
+  CostedSpace() { Apply(RaiseFeatureLevel{kFeatureLevelMax, {}}); }
+
+  static std::string KeyAt(std::size_t i) { return Numbered("k", 1'000'000 + static_cast<std::int64_t>(i)); }
+  static RequestOp Put(const std::string& key) { return MachineHarness::MakePut(key, "v"); }
+  static RequestOp ReadBelow(const std::string& key) { return RangeRequest{key + "/", key + "0"}; }
+  // One operation for each of n keys in descending order, then the same for the next kind of operation.
+  static TxnRequest ForKeys(std::size_t n, const std::vector<OpAt>& kinds) {
+    TxnRequest request;
+    for (const OpAt& kind : kinds) {
+      for (std::size_t i = n; i-- > 0;) request.success.push_back(kind(KeyAt(i)));
+    }
+    return request;
+  }
+
+  void Apply(CommandBody body) { EXPECT_EQ(machine.Apply(std::move(body)).status.message(), ""); }
+  void Prepare(std::uint64_t number, TxnRequest request) {
+    const Terms terms{AttemptOf(number), Way::kVotes, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
+    Apply(PreparePart{Encode(terms), std::make_shared<const TxnRequest>(std::move(request))});
+  }
+  void Settle(std::uint64_t attempts, Move move) {
+    std::vector<Step> steps;
+    for (std::uint64_t number = 1; number <= attempts; ++number) steps.push_back({AttemptOf(number), move});
+    Apply(SettleParts{Encode(steps)});
+  }
+  Status Ask(const PartQuery& query, const Identity& who = ServerIdentity()) {
+    machine->participant().ObstaclesOf(who, query);
+    return machine->participant().Answer(who, query, nullptr).status();
+  }
+
+  MachineHarness machine;
+
+ private:
+  static AttemptId AttemptOf(std::uint64_t number) { return {ReplicaId(1), Incarnation(1), number}; }
+};
+
+void ExpectLinearPart(const std::vector<OpAt>& kinds) {
+  EXPECT_TRUE(CostGrowsLinearly(200, [&](std::size_t n) {
+    CostedSpace space;
+    return MeasureCost([&] {
+      space.Prepare(1, CostedSpace::ForKeys(n, kinds));
+      space.Settle(1, {Move::Verb::kSeal});
+      space.Settle(1, {Move::Verb::kFinish, Stage::kFirst});
+    });
+  }));
+}
+
+TEST(TransactionCostTest, APartThatReadsItsOwnPutsIsLinear) {
+  ExpectLinearPart({CostedSpace::Put, [](const std::string& key) { return RangeRequest{key, ""}; }});
+}
+
+TEST(TransactionCostTest, APartOfManyDeletesIsLinear) {
+  ExpectLinearPart({[](const std::string& key) { return DeleteRangeRequest{key, key + "0"}; }});
+}
+
+TEST(TransactionCostTest, ManyRangesAreComparedWithManyHeldRangesInLinearTime) {
+  EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
+    CostedSpace space;
+    space.Prepare(1, CostedSpace::ForKeys(n, {CostedSpace::ReadBelow}));
+    return MeasureCost([&] {
+      space.Prepare(2, CostedSpace::ForKeys(n, {CostedSpace::ReadBelow}));
+      space.Apply(CostedSpace::ForKeys(n, {CostedSpace::Put}));
+    });
+  }));
+}
+
+TEST(TransactionCostTest, OverlappingRangesAreComparedWithManyHeldKeysInLinearTime) {
+  EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
+    CostedSpace space;
+    space.Prepare(1, CostedSpace::ForKeys(n, {[](const std::string& key) { return RangeRequest{key, ""}; }}));
+    const TxnRequest request = CostedSpace::ForKeys(n, {[](const std::string& key) { return RangeRequest{key, "l"}; }});
+    return MeasureCost([&] { space.Prepare(2, request); });
+  }));
+}
+
+TEST(TransactionCostTest, APutDoesNotVisitTheRangesThatAPartHolds) {
+  EXPECT_TRUE(CostStaysFlat(300, [](std::size_t n) {
+    CostedSpace space;
+    space.Prepare(1, CostedSpace::ForKeys(n, {CostedSpace::ReadBelow}));
+    return MeasureCost([&] {
+      for (int i = 0; i < 50; ++i) space.Apply(MachineHarness::MakePut("other", "v"));
+    });
+  }));
+}
+
+TEST(TransactionCostTest, EndingListingAndForgettingManyPartsIsLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(25, [](std::size_t n) {
+    CostedSpace space;
+    for (std::size_t i = 1; i <= n; ++i) space.Prepare(i, {{}, {CostedSpace::Put(CostedSpace::KeyAt(i))}, {}});
+    return MeasureCost([&] {
+      space.Apply(SetGate{1, 1'000});
+      EXPECT_TRUE(space.Ask({Encode(Question())}).ok());
+      space.Settle(n, {Move::Verb::kFinish, Stage::kFirst});
+      space.Settle(n, {Move::Verb::kForget});
+      space.Apply(ForgetOutcomes{n + 1});
+      space.Apply(SetGate{1, 0});
+    });
+  }));
+}
+
+TEST(TransactionCostTest, ARefusalForMissingRightsVisitsNoKey) {
+  EXPECT_TRUE(CostStaysFlat(200, [](std::size_t n) {
+    CostedSpace space;
+    space.Apply(CostedSpace::ForKeys(n, {CostedSpace::Put}));
+    space.Apply(AddUser{"root", "hash", false});
+    space.Apply(GrantRole{"root", "root"});
+    space.Apply(AuthEnable{});
+    const PartQuery query = PrecheckOf({{}, std::vector<RequestOp>(100, RangeRequest{"k", "l"}), {}}, {});
+    return MeasureCost([&] { EXPECT_EQ(ReasonOf(space.Ask(query, Identity())), Reason::kUserNameEmpty); });
+  }));
+}
+
+TEST(SpaceTableCostTest, ChangingOneRowDoesNotVisitTheOthers) {
+  EXPECT_TRUE(CostStaysFlat(100, [](std::size_t n) {
+    CostedSpace system;
+    const auto row = [](std::size_t i) {
+      Space space;
+      space.group = GroupId(2 + i);
+      space.version = 1;
+      space.name = CostedSpace::KeyAt(i);
+      space.ports = {{SpacePort::Wire::kEtcd, "", static_cast<std::uint32_t>(1 + i)}};
+      return PutSpace{RowOf(space)};
+    };
+    for (std::size_t i = 0; i < n; ++i) system.Apply(row(i));
+    return MeasureCost([&] {
+      for (int i = 0; i < 50; ++i) {
+        system.Apply(row(n));
+        system.Apply(EraseSpace{GroupId(2 + n), 1});
+      }
+    });
+  }));
+}
+
+TEST(SpaceTableCostTest, ALargePolicyOrDesiredConfigIsLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
+    CostedSpace space;
+    FleetPolicy policy;
+    policy.version = 1;
+    Charter charter{2, {}};
+    for (std::size_t i = 1; i <= n; ++i) {
+      policy.zones.push_back({CostedSpace::KeyAt(i), "zone"});
+      charter.wanted.push_back(CopyId(ReplicaId(i), 1));
+    }
+    return MeasureCost([&] {
+      space.Apply(PutPolicy{RowOf(policy)});
+      space.Apply(FollowFleet{RowOf(charter)});
+    });
+  }));
+}
+
+}  // namespace
+}  // namespace quorate::coord::across
