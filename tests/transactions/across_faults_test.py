@@ -63,8 +63,8 @@ def spaces_and_databases_commit_together():
             return "".join(step("put", space=space, key="k", value=value) for space in spaces)
         bank.expect_steps(0, "committed", puts(1) + deposit(1), *bank.flags, "--id", name)
         bank.expect_steps(0, "decided before", puts(1) + deposit(1), *bank.flags, "--id", name)
-        bank.expect_steps(2, "something else", puts(1) + deposit(1) + step("put", space="eu", key="more"), *bank.flags, "--id", name)
-        for more, words in ((deposit(3, -1), "orders: "), (step("put", space="mars", key="k"), 'no space "mars"'),
+        bank.expect_steps(2, "something else", puts(1) + deposit(1) + step("put", space="eu", key="more", value=1), *bank.flags, "--id", name)
+        for more, words in ((deposit(3, -1), "orders: "), (step("put", space="mars", key="k", value=1), 'no space "mars"'),
                             *((step("compare", space=space, key="k", value=0), "a compare does not hold") for space in ("us", "default"))):
             bank.expect_steps(1, words, puts(2) + deposit(2) + more, *bank.flags)
         assert bank.read("k", spaces) == ["1"] * 4 and [one.amounts() for one in bank.both] == [[1], [1]] and not bank.in_doubt()

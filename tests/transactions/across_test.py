@@ -95,7 +95,7 @@ def an_answer_that_is_lost_is_asked_for_at_another_member():
     bank.put("eu", "mute", "the answer")
     mute = Mute(bank.members[0].etcd)
     endpoints = f"{mute.address},{bank.members[1].etcd}"
-    steps = step("get", space="eu", key="mute") + step("compare", space="us", key="mute", exists=False) + step("put", space="us", key="mute")
+    steps = step("get", space="eu", key="mute") + step("compare", space="us", key="mute", exists=False) + step("put", space="us", key="mute", value=1)
     bank.expect_steps(0, "eu: mute = the answer", steps, endpoints=endpoints)  # a second run would abort
     library("lost", endpoints)
     mute.close()
@@ -426,8 +426,8 @@ def a_file_of_steps_takes_several_spaces():
     bank.expect_steps(0, '{"space":"asia","key":"file","value":"asia"', step("get", key="file"), "--space", "asia", "--json")
     bank.expect_steps(0, "default: file = own", step("get", key="file") + step("get", space="default", key="other"))
     erase = step("delete", space="eu", key="file")
-    bank.expect_steps(1, 'no space "mars"', erase + step("put", space="mars", key="k"))
-    for text, words in ((step("put", space="", key="k"), ":5: that is no name"), (step("get", space="eu"), ":4: a get wants"),
+    bank.expect_steps(1, 'no space "mars"', erase + step("put", space="mars", key="k", value=1))
+    for text, words in ((step("put", space="", key="k", value=1), ":5: that is no name"), (step("get", space="eu"), ":4: a get wants"),
                         (step("space", name="ue"), ":4: [[space]] wants"), (step("space", name="eu", user="ann"), "go together"),
                         (step("compare", key="k", version=True), ":4: version and mod-revision are numbers"),
                         (step("space", name="eu", user="ann", password_file=str(bank.directory)), "Is a directory"),
@@ -506,7 +506,7 @@ def a_certificate_is_of_the_space_that_it_names():
             certificate, key = ca.issue(name)
             shown = ("--cacert", ca.file, "--cert", certificate, "--key", key)
             wait_for("it to serve", lambda: bank.quorate("get", "k", *shown))
-            bank.expect_steps(status, words, step("put", space=space, key="k") + step("put", space="asia", key="k"), *shown)
+            bank.expect_steps(status, words, step("put", space=space, key="k", value=1) + step("put", space="asia", key="k", value=1), *shown)
 
 
 if __name__ == "__main__":

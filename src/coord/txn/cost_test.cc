@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "coord/errors.h"
 #include "coord/machine_test_util.h"
 #include "coord/space/rows.h"
 #include "coord/txn/participant.h"
