@@ -198,7 +198,7 @@ TEST_F(ParticipantTest, APrecheckRefusesWhatApplyRefusesAndWaitsForNoHeldKey) {
   ASSERT_TRUE(Do(AuthEnable{}).status.ok());
   const auto precheck = [this](const std::string& user, const TxnRequest& request,
                                const std::vector<Unchanged>& ranges) {
-    const Identity who{user, m_->auth().revision()};
+    const Identity who = user.empty() ? Identity() : Identity{user, m_->auth().revision()};
     const PartQuery query = PrecheckOf(request, ranges);
     EXPECT_FALSE(Decode<Question>(query.bytes).has_value());
     EXPECT_THAT(m_->participant().ObstaclesOf(who, query), testing::IsEmpty());
