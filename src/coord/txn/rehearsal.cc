@@ -7,7 +7,7 @@
 
 #include "coord/kv/range.h"
 #include "coord/state.h"
-#include "coord/txn/hold_index.h"
+#include "coord/txn/pending_writes.h"
 #include "coord/txn/texts.h"
 
 namespace quorate::coord::across {
@@ -49,18 +49,13 @@ class Rehearsal {
   RangeResponse Run(const RangeRequest& range) {
     result_.refusal = CheckRevision(keys_, range.revision);
     if (!result_.refusal.ok()) return {};
-    const auto meets = [&range](const Change& change) {
-      return Overlap(range.key, range.end, change.key, change.erases ? change.value_or_end : std::string_view());
-    };
-    if (range.revision > 0 || std::ranges::none_of(result_.branch.changes, meets)) {
+    if (range.revision > 0 || !pending_.Touch(range.key, range.end)) {
       return ExecuteRange(keys_, range, reads_, &budget_);
     }
     const bool keys_only = range.count_only || (range.keys_only && range.target != RangeRequest::SortTarget::kValue);
     std::vector<store::KeyValue> kvs =
         keys_.Range(range.key, range.end, {.keys_only = keys_only, .budget = &budget_}, reads_).kvs;
-    for (const Change& change : result_.branch.changes) {
-      if (meets(change)) Overlay(change, keys_only, &kvs);
-    }
+    kvs = pending_.Overlay(range.key, range.end, std::move(kvs), keys_only, keys_.revision() + 1, &budget_);
     const std::int64_t count = std::ssize(kvs);
     if (const std::int64_t limit = LimitOfReading(range); limit > 0 && limit < count) kvs.resize(limit);
     if (range.count_only) kvs.clear();
@@ -70,25 +65,6 @@ class Rehearsal {
       if (kv.mod_revision > keys_.revision()) kv.mod_revision = 0;
     }
     return response;
-  }
-
-  void Overlay(const Change& change, bool keys_only, std::vector<store::KeyValue>* kvs) {
-    if (change.erases) {
-      std::erase_if(*kvs,
-                    [&](const store::KeyValue& kv) { return Covers(change.key, change.value_or_end, kv.key.view()); });
-      return;
-    }
-    if (!budget_.Take(change.key.size() + (keys_only ? 0 : change.value_or_end.size()))) return;
-    const Revision next = keys_.revision() + 1;  // to be sorted by
-    const Bytes key = Bytes::Copy(change.key);
-    auto place = std::ranges::lower_bound(*kvs, key, {}, &store::KeyValue::key);
-    if (place == kvs->end() || place->key != key) place = kvs->insert(place, {key, {}, next});
-    *place = {key,
-              keys_only ? Bytes() : Bytes::Copy(change.value_or_end),
-              place->create_revision,
-              next,
-              place->version + 1,
-              change.lease};
   }
 
   PutResponse Run(const PutRequest& put) {
@@ -119,6 +95,7 @@ class Rehearsal {
   store::ReadSet* const reads_;
   store::ReadBudget budget_{kBranchReadsMax};
   Rehearsed result_;
+  PendingWrites pending_{result_.branch.changes};
 };
 
 BranchAnswer AnswerOf(const Rehearsed& rehearsed) {
