@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "coord/kv/range.h"
+#include "coord/session/ownership.h"
 #include "coord/state.h"
 #include "coord/txn/pending_writes.h"
 #include "coord/txn/texts.h"
@@ -79,7 +80,7 @@ class Rehearsal {
       }
     }
     if ((put.ignore_value || put.ignore_lease) && !keys_.Exists(put.key)) result_.refusal = errors::KeyNotFound();
-    if (put.lease != 0 && !state_.sessions.Exists(put.lease)) result_.refusal = errors::LeaseNotFound();
+    if (!MayAttachTo(state_, put.lease)) result_.refusal = errors::LeaseNotFound();
     result_.branch.changes.push_back(std::move(change));
     return response;
   }
