@@ -5,7 +5,7 @@ import contextlib
 import pathlib
 import urllib.parse
 
-from servers import datacenter, ours, run, same
+from servers import cluster, datacenter, ours, run, same
 
 
 def peak_bytes(member):
@@ -25,7 +25,7 @@ def service_with_many_tags_and_checks_stores_its_tags_once():
             check = member.insist("PUT", "txn", [{"Check": {"Verb": "get", "Check": {"Node": member.name, "CheckID": "service:fat:400"}}}])
             same(len(check.good["Results"][0]["Check"]["ServiceTags"]), 100_000)
             assert member.metric("quorate_consul_state_bytes") < 1 << 20
-            assert peak_bytes(member) < 1 << 30  # A copy of the tags for each check took 1.3 GB.
+            cluster.assert_growth_below(1 << 30, 0, peak_bytes(member))  # A copy of the tags for each check took 1.3 GB.
 
 
 @ours
