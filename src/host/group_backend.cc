@@ -251,6 +251,19 @@ bool GroupBackend::Leads() const {
   return group_.leadership().role == consensus::Role::kLeader;
 }
 
+void GroupBackend::Read(const coord::RequestContext& context, coord::Query query,
+                        std::function<void(Result<coord::Answer>)> done) {
+  if (!std::holds_alternative<coord::TxnQuery>(query) && !std::holds_alternative<coord::PartQuery>(query) &&
+      !std::holds_alternative<coord::LeasesQuery>(query)) {
+    return MachineBackend::Read(context, std::move(query), std::move(done));
+  }
+  long_reads_.Run([this, context, query = std::move(query), done = std::move(done),
+                   alive = std::weak_ptr<const bool>(alive_)]() mutable {
+    if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
+    MachineBackend::Read(context, std::move(query), std::move(done));
+  });
+}
+
 void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
   group_.ReadBarrier(context.deadline_ns,
                      [this, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) {

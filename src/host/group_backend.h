@@ -15,6 +15,7 @@
 #include "coord/machine_backend.h"
 #include "env/clock.h"
 #include "env/executor.h"
+#include "env/pacer.h"
 #include "host/options.h"
 #include "host/quorum_guards.h"
 #include "host/snapshot_downloads.h"
@@ -47,6 +48,9 @@ class GroupBackend final : public coord::MachineBackend {
   void OnApplied();
   void StopWaiting();
 
+  // Queries that may visit many keys in one step share time slices, so that a burst of them delays no heartbeat.
+  void Read(const coord::RequestContext& context, coord::Query query,
+            std::function<void(Result<coord::Answer>)> done) override;
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
   void ResumeWatches() override { pump_watches_(); }
   coord::Machine& machine() override { return machine_; }
@@ -98,6 +102,7 @@ class GroupBackend final : public coord::MachineBackend {
   QuorumGuards& guards_;
   SnapshotDownloads& downloads_;
   TokenRenewals renewals_;
+  env::Pacer long_reads_{executor_, clock_};
   std::function<void()> pump_watches_ = [] {};
   std::function<bool()> sinks_lag_;
   std::shared_ptr<Waiting> waiting_;  // null until somebody has to

@@ -16,8 +16,12 @@ std::uint64_t SizeOf(const consensus::Entry& entry) {
 
 }  // namespace
 
-ApplyQueue::ApplyQueue(StateMachine& machine, LogIndex decided, std::function<void()> wake)
-    : machine_(machine), wake_(std::move(wake)), decided_(decided), alive_(std::make_shared<const bool>(true)) {
+ApplyQueue::ApplyQueue(StateMachine& machine, const env::Clock& clock, LogIndex decided, std::function<void()> wake)
+    : machine_(machine),
+      clock_(clock),
+      wake_(std::move(wake)),
+      decided_(decided),
+      alive_(std::make_shared<const bool>(true)) {
   StopWaiting();
 }
 
@@ -33,11 +37,13 @@ void ApplyQueue::Push(std::vector<consensus::Entry> entries) {
 }
 
 bool ApplyQueue::Run(const Executed& executed) {
+  if (queue_.empty()) return false;
   const LogIndex before = machine_.applied();
+  const std::uint64_t slice_end_ns = clock_.MonotonicNs() + kSliceNs;
   std::size_t count = 0;
   while (!queue_.empty()) {
     if (blocked_ && !QUORATE_BUG(replica_applies_while_installing)) break;
-    if (count == kSliceEntries) {
+    if (count == kSliceEntries || (count > 0 && clock_.MonotonicNs() >= slice_end_ns)) {
       wake_();
       break;
     }

@@ -7,7 +7,8 @@
 // Invariants:
 //  1. Entries are executed in index order, each once, and only when Prepare said so.
 //  2. Nothing is executed while blocked.
-//  3. A turn executes at most kSliceEntries, so that a long replay does not keep heartbeats waiting.
+//  3. A turn executes at most kSliceEntries, and starts no entry after kSliceNs. So neither a long replay nor a run of
+//     expensive entries keeps heartbeats waiting.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +19,7 @@
 
 #include "base/ids.h"
 #include "consensus/core.h"
+#include "env/clock.h"
 #include "replica/state_machine.h"
 
 namespace quorate::replica {
@@ -25,12 +27,13 @@ namespace quorate::replica {
 class ApplyQueue {
  public:
   static constexpr std::size_t kSliceEntries = 2'000;
+  static constexpr std::uint64_t kSliceNs = 20'000'000;
   static constexpr std::uint64_t kEntryOverheadBytes = 96;
 
   using Executed = std::function<void(const consensus::Entry& entry, std::unique_ptr<Outcome> outcome)>;
 
   // `decided`: the last entry that the core takes for executed. `wake` asks for another Run, later.
-  ApplyQueue(StateMachine& machine, LogIndex decided, std::function<void()> wake);
+  ApplyQueue(StateMachine& machine, const env::Clock& clock, LogIndex decided, std::function<void()> wake);
 
   // REQUIRES that they follow decided(); those that the machine covers already are passed over.
   void Push(std::vector<consensus::Entry> entries);
@@ -52,6 +55,7 @@ class ApplyQueue {
   void PopFront();
 
   StateMachine& machine_;
+  const env::Clock& clock_;
   const std::function<void()> wake_;
   std::deque<consensus::Entry> queue_;
   std::uint64_t bytes_ = 0;

@@ -17,7 +17,7 @@ Driver::Driver(DriverEnv env, std::unique_ptr<consensus::Core> core, LogIndex lo
       listener_(listener),
       log_start_(log_start),
       applied_told_(std::max(env.machine.applied(), log_start)),
-      apply_(env.machine, applied_told_, [this] { SchedulePump(); }),
+      apply_(env.machine, env.clock, applied_told_, [this] { SchedulePump(); }),
       installer_(env.machine, apply_,
                  {[this] {
                     TellApplied();

@@ -293,6 +293,27 @@ TEST_F(DriverTest, ALongReplayIsCutIntoSlices) {
   EXPECT_EQ(told, 3);
 }
 
+TEST(ApplyQueueTest, ExpensiveEntriesEndTheSliceEarly) {
+  struct SetClock final : env::Clock {
+    std::uint64_t MonotonicNs() const override { return now_ns; }
+    std::int64_t WallNs() const override { return 0; }
+    std::uint64_t now_ns = 0;
+  } clock;
+  FakeMachine machine;
+  int wakes = 0;
+  ApplyQueue queue(machine, clock, LogIndex(), [&wakes] { ++wakes; });
+  std::vector<Entry> entries;
+  for (std::uint64_t i = 1; i <= 5; ++i) {
+    entries.push_back({LogIndex(i), {}, consensus::EntryKind::kCommand, {}, Bytes(std::to_string(i))});
+  }
+  queue.Push(std::move(entries));
+  for (const std::uint64_t applied : {2, 4, 5}) {
+    queue.Run([&clock](const Entry&, std::unique_ptr<Outcome>) { clock.now_ns += ApplyQueue::kSliceNs / 2; });
+    EXPECT_EQ(machine.applied(), LogIndex(applied));
+  }
+  EXPECT_EQ(wakes, 2);
+}
+
 TEST_F(DriverTest, ASnapshotIsLoadedOnceItsBatchIsDurableAndEntriesWaitForIt) {
   PutFile(10);
   Emit(Deciding(1, 2));

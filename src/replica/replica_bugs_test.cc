@@ -30,7 +30,8 @@ class ReplicaBug : public ::testing::Test {
     queue_.Run([](const consensus::Entry&, std::unique_ptr<Outcome>) {});
   }
   FakeMachine machine_;
-  ApplyQueue queue_{machine_, LogIndex(), [] {}};
+  ZeroClock clock_;
+  ApplyQueue queue_{machine_, clock_, LogIndex(), [] {}};
 };
 
 TEST_F(ReplicaBug, SkipsPrepareWait) {

@@ -60,7 +60,7 @@ fuzz_rest_of(zookeeper frontend/zookeeper)
 fuzz_rest_of(consul frontend/consul)
 find_library(CRYPT_STATIC libcrypt.a REQUIRED)
 quorate_find_abseil()
-add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc version.cc)
+add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc version.cc)
 target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector ${CRYPT_STATIC} re2 z)
 
 # For the targets that reach into server/, cli/ and the spaces.

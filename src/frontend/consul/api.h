@@ -9,9 +9,9 @@
 #include <set>
 #include <string_view>
 
+#include "env/pacer.h"
 #include "frontend/consul/group.h"
 #include "frontend/consul/long_reads.h"
-#include "frontend/consul/pacer.h"
 #include "frontend/consul/renewals.h"
 #include "frontend/consul/rights.h"
 #include "frontend/consul/roster.h"
@@ -39,7 +39,7 @@ class Api final : public net::HttpService {
   Renewals& renewals() { return renewals_; }
   LongReads& long_reads() { return long_reads_; }
   // Small requests have their own pacer, so that they never queue behind lists and large bodies.
-  Pacer& pacer(bool small) { return small ? small_pacer_ : large_pacer_; }
+  env::Pacer& pacer(bool small) { return small ? small_pacer_ : large_pacer_; }
   Counts& counts() { return counts_; }
   const Counts& counts() const { return counts_; }
   std::size_t blocked() const { return waits_.size(); }
@@ -58,7 +58,7 @@ class Api final : public net::HttpService {
   Waits waits_{group_};
   Renewals renewals_{group_};
   LongReads long_reads_{group_};
-  Pacer small_pacer_{group_}, large_pacer_{group_};
+  env::Pacer small_pacer_{group_.executor, group_.clock}, large_pacer_{group_.executor, group_.clock};
   Counts counts_;
   std::uint64_t leader_seen_ns_;
   bool told_cut_off_ = false;

@@ -6,8 +6,7 @@
 namespace quorate::server::consul {
 
 DnsPort::DnsPort(const Port::Surroundings& around, const frontend::consul::Options& options,
-                 frontend::consul::Authority& authority, frontend::consul::Pacer& pacer,
-                 const frontend::dns::Settings& settings)
+                 frontend::consul::Authority& authority, env::Pacer& pacer, const frontend::dns::Settings& settings)
     : reactor_(around.reactor),
       pacer_(pacer),
       directory_(around.host.machine().consul(), authority,

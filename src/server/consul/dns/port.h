@@ -17,8 +17,7 @@ namespace quorate::server::consul {
 class DnsPort {
  public:
   DnsPort(const Port::Surroundings& around, const frontend::consul::Options& options,
-          frontend::consul::Authority& authority, frontend::consul::Pacer& pacer,
-          const frontend::dns::Settings& settings);
+          frontend::consul::Authority& authority, env::Pacer& pacer, const frontend::dns::Settings& settings);
 
   Status Listen(HostPort address, std::size_t connections_max);  // one more with each call
   void Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max);
@@ -27,7 +26,7 @@ class DnsPort {
 
  private:
   net::Reactor& reactor_;
-  frontend::consul::Pacer& pacer_;
+  env::Pacer& pacer_;
   CatalogDirectory directory_;
   frontend::dns::Responder responder_;
   std::list<Streams> streams_;

@@ -88,7 +88,7 @@ class Streams::Connection final : public net::StreamEvents,
   bool closed_ = false;
 };
 
-Streams::Streams(net::Reactor& reactor, frontend::dns::Responder& responder, frontend::consul::Pacer& pacer,
+Streams::Streams(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer,
                  std::size_t connections_max)
     : reactor_(reactor), responder_(responder), pacer_(pacer), connections_max_(connections_max) {
   const auto take = [this](net::Acceptor::Protocol::socket socket) {

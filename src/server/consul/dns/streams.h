@@ -11,8 +11,8 @@
 #include <memory>
 
 #include "base/result.h"
+#include "env/pacer.h"
 #include "env/posix/host_port.h"
-#include "frontend/consul/pacer.h"
 #include "frontend/dns/responder.h"
 #include "net/reactor.h"
 #include "net/stream.h"
@@ -25,8 +25,7 @@ namespace quorate::server::consul {
 
 class Streams {
  public:
-  Streams(net::Reactor& reactor, frontend::dns::Responder& responder, frontend::consul::Pacer& pacer,
-          std::size_t connections_max);
+  Streams(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer, std::size_t connections_max);
   Streams(const Streams&) = delete;
   Streams& operator=(const Streams&) = delete;
   ~Streams();
@@ -39,7 +38,7 @@ class Streams {
 
   net::Reactor& reactor_;
   frontend::dns::Responder& responder_;
-  frontend::consul::Pacer& pacer_;
+  env::Pacer& pacer_;
   const std::size_t connections_max_;
   std::shared_ptr<net::Acceptor> acceptor_;
   std::list<std::shared_ptr<Connection>> connections_;  // the longest idle first
