@@ -21,7 +21,9 @@ void SessionGrace::Observe(const replica::Group& group, const std::set<ReplicaId
   for (const auto& [id, progress] : group.progress()) {
     if (linked.contains(id) && progress.match >= expected) in_contact.insert(id);
   }
-  if (!std::ranges::includes(in_contact, in_contact_)) lost_ns_ = now_ns;
+  // A member that lags may still serve clients, so the later loss of its link counts again.
+  if (!std::ranges::includes(in_contact, in_contact_) || !std::ranges::includes(linked, linked_)) lost_ns_ = now_ns;
+  linked_ = linked;
   in_contact_ = std::move(in_contact);
 }
 

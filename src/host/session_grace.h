@@ -35,6 +35,7 @@ class SessionGrace {
   // Returns false if session `id` may expire now.
   bool Postpone(const coord::ZnodeFeed& znodes, std::int64_t id, std::uint64_t now_ns);
 
+  std::set<ReplicaId> linked_;
   std::set<ReplicaId> in_contact_;
   std::vector<LogIndex> recent_commits_;  // at the last few ticks, oldest first
   std::optional<std::uint64_t> lost_ns_;  // when the last loss was noticed
