@@ -86,10 +86,22 @@ void ReplicaAuditor::Tick() {
   next_round_ns_ = site_.now_ns() + kAuditIntervalNs;
   const LogIndex applied = site_.first_group.machine().applied();
   if (std::exchange(system_group_asked_, applied) != applied) unsettled_.try_emplace(coord::kFleetGroup);
+  ForgetRemovedReplicas();
   if (!unsettled_.empty()) {
     for (const ReplicaId node : peers_) Ask(node);
   }
   std::erase_if(unsettled_, [this](const auto& one) { return IsSettled(one.first, one.second); });
+}
+
+// A replica that has left its space answers no more, so nothing else would replace its last hashes.
+void ReplicaAuditor::ForgetRemovedReplicas() {
+  for (auto& [group, heard] : unsettled_) {
+    const coord::Space* row = differing_.contains(group) ? site_.table().Find(group) : nullptr;
+    if (row == nullptr) continue;
+    const std::vector<ReplicaId> placed = row->placed();
+    const auto removed = [&placed](const auto& peer) { return std::ranges::count(placed, peer.second.replica) == 0; };
+    if (std::erase_if(heard, removed) != 0) Compare(group, heard);
+  }
 }
 
 bool ReplicaAuditor::IsSettled(GroupId group, const std::map<ReplicaId, PeerHashes>& heard) const {
@@ -126,6 +138,7 @@ void ReplicaAuditor::OnLinkUp(ReplicaId node) {
 
 void ReplicaAuditor::OnLinkDown(ReplicaId node) {
   peers_.erase(node);
+  site_.quarantined_nodes.erase(node);
   for (auto& [group, heard] : unsettled_) {
     if (heard.erase(node) != 0 && differing_.contains(group)) Compare(group, heard);
   }
@@ -186,6 +199,10 @@ ReplicaAuditor::Answer ReplicaAuditor::AnswerTo(const Question& question) const 
 void ReplicaAuditor::OnAnswer(ReplicaId node, Answer answer) {
   for (const GroupId group : answer.deleted) copies_.Withdraw(group, Copy::Withdrawal::kDeleted);
   for (AuditedReplica& replica : answer.replicas) {
+    if (replica.group == coord::kFleetGroup) {
+      site_.quarantined_nodes.erase(node);
+      if (replica.points.empty()) site_.quarantined_nodes.insert(node);
+    }
     const auto audit = unsettled_.find(replica.group);
     if (audit == unsettled_.end()) continue;
     if (replica.points.empty() || replica.points.size() > kAuditPointsMax) {

@@ -57,6 +57,7 @@ class ReplicaAuditor final : private ChannelListener, private CopiesObserver {
   void OnCopyEnds(Copy& copy) override;
 
   LocalHashes HashesOf(GroupId group) const;
+  void ForgetRemovedReplicas();
   bool IsSettled(GroupId group, const std::map<ReplicaId, PeerHashes>& heard) const;
   void UnsettleAll();
   void Ask(ReplicaId node);

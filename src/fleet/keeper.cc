@@ -35,6 +35,7 @@ Nodes Keeper::Members() const {
     const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
     if (zone != policy.zones.end()) node.zone = zone->zone;
     node.draining = std::ranges::count(policy.draining, member.id) != 0;
+    node.quarantined = site_.quarantined_nodes.contains(member.id);
     node.dead = policy.replace_after_ms != 0 && SilentMs(node, heard_ns_, site_.now_ns()) >= policy.replace_after_ms;
   }
   return nodes;

@@ -33,7 +33,7 @@ std::string_view Against(const coord::Space& space, const NodeFacts& node, Repli
 // Zones are kept apart also where the space does not insist.
 const NodeFacts* BestNode(const coord::Space& space, ReplicaId instead_of, const Nodes& nodes) {
   const auto rank = [&](const NodeFacts& node) {
-    return std::tuple(!node.heard, CopiesInZone(space, node.zone, instead_of, nodes), node.copies,
+    return std::tuple(!node.heard || node.quarantined, CopiesInZone(space, node.zone, instead_of, nodes), node.copies,
                       Lot(space.group, node.id));
   };
   const NodeFacts* best = nullptr;
@@ -101,6 +101,7 @@ bool MajorityIsHeard(const std::vector<ReplicaId>& copies, const Nodes& nodes) {
 
 Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_of, const Nodes& nodes) {
   std::string_view against = Against(space, node, instead_of, nodes);
+  if (node.quarantined) against = "is quarantined";
   if (!node.heard) against = "cannot be reached";
   if (coord::CopyOn(node.id, space.placed())) against = "has a copy already";
   if (against.empty()) return Status::Ok();

@@ -24,6 +24,7 @@ struct NodeFacts {
   bool dead = false;  // not heard for FleetPolicy::replace_after_ms
   bool draining = false;
   std::uint64_t copies = 0;  // wanted there
+  bool quarantined = false;  // Its replica of the system group is, so it starts no new replica.
   friend bool operator==(const NodeFacts&, const NodeFacts&) = default;
 };
 using Nodes = std::vector<NodeFacts>;

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 
 #include "base/check.h"
 #include "coord/space/table.h"
@@ -54,7 +55,8 @@ struct Site {
   Router router;
   std::function<void(GroupId, std::function<void(Reports)>)> take_census = nullptr;  // Census::Take
   std::map<GroupId, std::weak_ptr<edge::Strand>> strands = {};
-  std::size_t strands_swept = 0;  // how many were left then
+  std::size_t strands_swept = 0;               // how many were left then
+  std::set<ReplicaId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
 
   std::shared_ptr<edge::Strand> StrandOf(GroupId group);  // the one of its copy and its backend
 

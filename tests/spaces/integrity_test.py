@@ -94,6 +94,10 @@ def a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt():
                                        capture_output=True, text=True).stdout
         assert "quarantined" in through_admin, through_admin
 
+        for name in "abc":  # It could not start their replicas.
+            fleet.create(name, "--copies", "1")
+            fleet.put(name, "key", "value", at=fleet.members[0])
+
         # Its vote still counts, and it does not keep leading.
         first, second = fleet.members[:2]
         first.kill()
@@ -136,6 +140,15 @@ def without_a_majority_a_difference_is_only_reported():
             wait_for("its report", lambda: member.status()["state"] == "differs")
             assert member.metric("quorate_replicas_quarantined") == 0 and member.metric("quorate_replicas_differing") == 1
             fleet.put(None, "still", "served", at=member)
+
+
+def the_finding_ends_when_the_differing_replica_is_removed():
+    with Fleet(2) as fleet:
+        fleet.create("shop", "--copies", "2")
+        start(fleet, [diverge(fleet, "shop", lambda fleet, value: fleet.put("shop", "key", value))])
+        wait_for("the finding", lambda: fleet.members[0].status()["state"] == "differs")
+        fleet.quorate("space", "update", "shop", "--copies", "1", "--on", "n1")
+        wait_for("the finding to end", lambda: not doctor(fleet))
 
 
 def with_another_state_hash(snapshot):
@@ -198,4 +211,5 @@ def a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name():
 if __name__ == "__main__":
     run([a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt,
          a_diverged_replica_of_a_space_is_quarantined_and_its_node_forwards_clients, without_a_majority_a_difference_is_only_reported,
+         the_finding_ends_when_the_differing_replica_is_removed,
          a_snapshot_whose_rows_lack_its_state_hash_is_not_restored, a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name])

@@ -9,7 +9,8 @@ namespace {
 Remedy RebuildRemedy(const std::string& when, const Vitals& member) {
   const std::string keyspace = (member.data_dir.empty() ? "DIR" : member.data_dir) + "/keyspace";
   return {Say(when, ", stop ", member.name,
-              ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state"),
+              ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state. "
+              "First move away every space whose only replica is there"),
           Say("mv -T ", ShellWord(keyspace), " ", ShellWord(keyspace + ".diverged"))};
 }
 
