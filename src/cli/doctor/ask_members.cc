@@ -30,6 +30,7 @@ Reply AskForVitals(const std::string& url, bool named, ConnectionArguments how) 
   if (auto vitals = health::DecodeVitals(body)) return {url, named, Kind::kVitals, "", *std::move(vitals)};
   const std::string words(body.substr(0, kQuotedMax));
   if (answer->starts_with("HTTP/1.1 503")) return {url, named, Kind::kStarting, words};
+  if (answer->starts_with("HTTP/1.1 421")) return {url, named, Kind::kStranger, words};  // --host-whitelist
   if (words.find("HTTPS") != std::string::npos || words.find("TLS") != std::string::npos)
     return {url, named, Kind::kTls, words};
   return {url, named, Kind::kStranger, answer->substr(0, std::min(answer->find('\r'), kQuotedMax))};

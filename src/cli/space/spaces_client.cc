@@ -18,7 +18,9 @@ std::string SpacesPath(const char* method) {
 
 Status InOwnWords(const Status& status) {
   if (status.code() != StatusCode::kUnimplemented) return status;
-  return Status::FailedPrecondition("this member does not know spaces: they take Quorate 0.5 or later on all members");
+  return Status::FailedPrecondition(
+      "this member does not know spaces, or this is not its client port: spaces take Quorate 0.5 or later on all "
+      "members");
 }
 
 }  // namespace
