@@ -27,6 +27,7 @@ def fill(address: str, life: str) -> None:
     for method, path, body in (
             ("PUT", f"kv/{life}?acquire={session}&flags=7", "held"), ("PUT", f"kv/{life}/gone", "x"), ("DELETE", f"kv/{life}/?recurse", None),
             ("PUT", "agent/service/register", {"ID": life, "Name": "web", "Tags": ["t"], "Address": "192.0.2.1", "Check": {"TTL": "24h"}}),
+            ("PUT", "agent/service/register", {"ID": f"{life}-large", "Name": "web", "Tags": ["t" * 5000], "Check": {"TTL": "24h"}}),
             ("PUT", f"agent/check/pass/service:{life}", None), ("PUT", f"session/renew/{session}", None), ("PUT", f"event/fire/{life}", "load"),
             ("POST", "query", {"Name": life, "Service": {"Service": "web"}}), ("PUT", "acl/policy", {"Name": life, "Rules": 'acl = "read"'}),
             ("PUT", "acl/role", {"Name": life, "Policies": [{"Name": life}]}), ("PUT", "acl/token", {"Roles": [{"Name": life}]})):

@@ -21,7 +21,8 @@ from everything import (PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN
                         feature_level, holdings, rows, text)
 
 # With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3, locks, znodes.
-WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos", "level-6-zab", "level-7-raft", "level-10-raft")
+WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos", "level-6-zab", "level-7-raft", "level-10-raft",
+         "level-11-raft")
 
 
 def check(cluster, expected):
