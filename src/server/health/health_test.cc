@@ -24,7 +24,7 @@ struct DiagnosisTest : ::testing::Test {
 };
 
 TEST_F(DiagnosisTest, EachLimitIsWhereTheManualSays) {
-  EXPECT_EQ(CheckName(Check::kBackup), CheckNames().back());
+  EXPECT_EQ(CheckName(Check::kAccess), CheckNames().back());
   Vitals& n1 = all[0];
   Vitals& n2 = all[1];
   n2.syncs = 5;

@@ -99,7 +99,9 @@ TEST_F(LongRangesTest, LongSortedRangesAreAnsweredOnePerTurn) {
     return std::ranges::count_if(calls, [](const FakeCall& call) { return call.finished.has_value(); });
   };
   EXPECT_EQ(answered(), 0);
-  for (auto before = answered(); executor_.RunOne(); before = answered()) EXPECT_LE(answered(), before + 1);
+  // A group on another thread returns its answers in batches, of at most those that are under way.
+  const std::ptrdiff_t per_turn = GroupIsApart() ? LongRanges::kAtOnce : 1;
+  for (auto before = answered(); executor_.RunOne(); before = answered()) EXPECT_LE(answered(), before + per_turn);
   for (const FakeCall& call : calls) {
     const etcdserverpb::RangeResponse answer = AnswerOf(call);
     ASSERT_EQ(answer.kvs_size(), 1);
