@@ -34,6 +34,7 @@ std::string AsJsonLine(const Opinion& opinion) {
     one.Add("severity", SeverityName(finding.severity)).Add("check", CheckName(finding.check));
     one.Add("member", Printable(finding.member)).Add("what", Printable(finding.what)).Add("mend", mend);
     std::vector<std::string> details;
+    details.reserve(finding.details.size());
     for (const std::string& detail : finding.details) details.push_back(Printable(detail));
     if (!details.empty()) one.Add("details", details);
   }

@@ -49,8 +49,8 @@ Outcomes::RowName Outcomes::NameOf(const Terms& terms) {
 // As much as Forget may take, and one row more.
 Status Outcomes::Scan(const store::EngineView& view, const Span& span, Rows* rows) {
   if (span.one_row) {  // Unlike a scan, a lookup cannot skip a damaged file.
-    Result<std::optional<Bytes>> row = view.Get(store::Table::kDedup, span.begin);
-    if (row.ok() && row->has_value()) rows->emplace(span.begin, **std::move(row));
+    const Result<std::optional<Bytes>> row = view.Get(store::Table::kDedup, span.begin);
+    if (row.ok() && row->has_value()) rows->emplace(span.begin, **row);
     return row.status();
   }
   std::uint64_t weight = 0;

@@ -174,7 +174,8 @@ class Reading {
     coord::Acl acl;
     std::size_t bytes = 0;
     for (const AclEntry& entry : tree_.AclOf(node_)->entries()) {
-      if (!Fits(bytes += kLengthBytes + entry.who.id.size())) return Code::kMarshalling;
+      bytes += kLengthBytes + entry.who.id.size();
+      if (!Fits(bytes)) return Code::kMarshalling;
       coord::AclId& who = acl.emplace_back(entry).who;
       if (who.scheme == "digest" && !sees_hashes) who.id = who.id.substr(0, who.id.find(':')) + ":x";
     }

@@ -51,6 +51,7 @@ const char* ProtectionOfPeerPort(const ServeConfig& config) {
 
 std::vector<ListenerAccess> ListenersOfAllSpaces(const ServeConfig& config) {
   std::vector<ListenerAccess> all;
+  all.reserve(config.listen_etcd.size());
   for (const ClientAddress& address : config.listen_etcd) {
     all.push_back(DescribeListener(config, SurveyedWire::kEtcd, address));
   }
