@@ -1,5 +1,6 @@
 #include "fleet/router.h"
 
+#include <atomic>
 #include <utility>
 
 #include "replica/peer_message.h"
@@ -10,6 +11,7 @@ namespace {
 constexpr char kChannelMark = 'c';  // where the frames of replica/peer_message.h have their version
 constexpr std::size_t kHeadBytes = 2;
 constexpr std::uint64_t kPatientBeats = 5;
+constexpr std::string_view kBusyBody = "b";
 
 }  // namespace
 
@@ -46,6 +48,15 @@ void Router::Beat() {
     peer.silent = true;
     for (const auto& [channel, listener] : listeners_) listener->OnSilent(peer.node);
   }
+}
+
+std::string Router::BusyNotice() {
+  return Frame(Channel::kHeartbeat).str() + std::string(kBusyBody);
+}
+
+std::uint64_t Router::BusyNoticesOf(ReplicaId node_or_copy) const {
+  const Peer* peer = Find(node_or_copy);
+  return peer == nullptr ? 0 : std::atomic_ref(peer->busy_notices).load(std::memory_order_relaxed);
 }
 
 const Router::Peer* Router::Find(ReplicaId node_or_copy) const {
@@ -95,7 +106,10 @@ void Router::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
   const std::string_view bytes = frame.view();
   if (bytes.size() >= kHeadBytes && bytes[0] == kChannelMark) {
     const auto channel = static_cast<Channel>(bytes[1]);
-    if (channel == Channel::kHeartbeat) return;
+    if (channel == Channel::kHeartbeat) {
+      if (bytes.substr(kHeadBytes) == kBusyBody) ++std::atomic_ref(from.busy_notices);
+      return;
+    }
     const auto found = listeners_.find(channel);
     if (found != listeners_.end()) return found->second->OnFrame(peer, frame.SliceOf(bytes.substr(kHeadBytes)));
   }

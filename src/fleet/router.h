@@ -4,13 +4,14 @@
 // Owned by Fleet; the one listener of the node's transport. Thread rule: the home thread; spaces that are lent may ask
 // who the peers are, and whether they are heard.
 // Invariants:
-//  1. A node without spaces sends an older build only the first frame of ReplicaAuditor on each link.
+//  1. A node without spaces sends an older build only busy notices and the first frame of ReplicaAuditor on each link.
 //  2. The answers to those questions change only after BeforeChange's function was called.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <string>
 #include <utility>
 
 #include "base/bytes.h"
@@ -52,7 +53,8 @@ class Router final : public env::TransportListener {
     bool silent = false;
     std::uint64_t beats_missed = 0;
     std::uint64_t beats_unsent = 0;
-    bool talks = false;  // in group 1, since the last beat
+    bool talks = false;                      // in group 1, since the last beat
+    mutable std::uint64_t busy_notices = 0;  // on this link; accessed atomically
   };
 
   // A node is silent when this one has beaten `silent_after` times without hearing it.
@@ -65,10 +67,15 @@ class Router final : public env::TransportListener {
   static Writer Frame(Channel channel, std::size_t body_bytes = 0);  // the body is written behind it
   void Send(ReplicaId node, Writer frame) { transport_.Send(node, Bytes(std::move(frame).Take())); }
   void Beat();
+  // The frame by which a node says that it is alive but has no time for heartbeats (server/reactors/stall_monitor.h).
+  // Older builds take it for a heartbeat.
+  static std::string BusyNotice();
 
   const Peer* Find(ReplicaId node_or_copy) const;  // null: never met
   LinkId LinkOf(ReplicaId node_or_copy) const;     // 0: none
   bool Hears(ReplicaId node_or_copy) const;        // linked, and not silent
+  // Counts those of the current link. Invariant 2 does not cover this number.
+  std::uint64_t BusyNoticesOf(ReplicaId node_or_copy) const;
   const std::map<coord::Seat, Peer>& peers() const { return peers_; }
 
   void OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) override;

@@ -41,6 +41,17 @@ TEST_F(RouterTest, WhoTalksInTheFirstGroupGetsNoBeatForAsLong) {
   EXPECT_EQ(Beat(), (std::vector{kTalker, kOther}));
 }
 
+TEST_F(RouterTest, BusyNoticesAreCountedPerLinkAndEndSilence) {
+  for (int beat = 0; beat < 3; ++beat) Beat();
+  router_.OnFrame(kTalker, LinkId(kTalker.value), Bytes(Router::BusyNotice()));
+  router_.OnFrame(kOther, LinkId(kOther.value), Bytes(Router::Frame(Channel::kHeartbeat).str()));
+  EXPECT_TRUE(router_.Hears(kTalker));
+  EXPECT_EQ(router_.BusyNoticesOf(kTalker), 1u);
+  EXPECT_EQ(router_.BusyNoticesOf(kOther), 0u);
+  router_.OnLinkDown(kTalker, LinkId(kTalker.value));
+  EXPECT_EQ(router_.BusyNoticesOf(kTalker), 0u);
+}
+
 TEST_F(RouterTest, SilenceIsCountedAlsoForWhoTalked) {
   Hear(kTalker, coord::kFleetGroup);
   Beat();

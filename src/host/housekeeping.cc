@@ -22,6 +22,7 @@ Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, co
       joined_(!IsVoter(options.group.core.initial, options.self.id)),
       of_a_space_(options.of_a_space()),
       phase_ns_(options.group.phase_ns),
+      election_ns_(options.group.core.election_ticks * options.group.tick_ns),
       chores_(std::move(chores)),
       backend_(backend),
       present_(present),
@@ -67,7 +68,7 @@ void Housekeeping::Tick() {
 
 void Housekeeping::ObserveMembers() {
   if (!backend_.Leads() || backend_.machine().znodes().tree().sessions().empty()) return grace_.reset();
-  if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>();
+  if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>(election_ns_);
   grace_->Observe(backend_.group(), backend_.Linked(), clock_.MonotonicNs());
 }
 

@@ -43,6 +43,7 @@ class Housekeeping {
   const bool joined_;                     // it is not one of the first members
   const bool of_a_space_;
   const std::uint64_t phase_ns_;
+  const std::uint64_t election_ns_;
   const std::function<void()> chores_;
   GroupBackend& backend_;
   const members::Present& present_;

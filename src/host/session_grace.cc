@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "coord/session/expiry.h"
+#include "coord/znode/leaderless.h"
 
 namespace quorate::host {
 namespace {
@@ -13,18 +14,25 @@ constexpr std::uint64_t kGraceNsPerMs = 1'000'000;
 
 }  // namespace
 
+// Zab's leader is the slowest to notice that it is alone. It takes up to four election timeouts.
+SessionGrace::SessionGrace(std::uint64_t election_ns)
+    : cut_off_serves_ns_(4 * election_ns + coord::ZnodeLeaderlessNs(election_ns)) {}
+
 void SessionGrace::Observe(const replica::Group& group, const std::set<ReplicaId>& linked, std::uint64_t now_ns) {
   recent_commits_.push_back(group.decided());
   if (recent_commits_.size() > kTicksToAcknowledge + 1) recent_commits_.erase(recent_commits_.begin());
   const LogIndex expected = recent_commits_.size() > kTicksToAcknowledge ? recent_commits_.front() : LogIndex();
-  std::set<ReplicaId> in_contact;
+  std::map<ReplicaId, Contact> before = std::exchange(contacts_, {});
   for (const auto& [id, progress] : group.progress()) {
-    if (linked.contains(id) && progress.match >= expected) in_contact.insert(id);
+    // A member that lags may still serve clients, so the later loss of its link counts again.
+    const Contact now = contacts_[id] = {linked.contains(id), progress.match >= expected && linked.contains(id)};
+    const Contact was = before[id];
+    before.erase(id);
+    if (now.linked >= was.linked && now.acknowledges >= was.acknowledges) continue;
+    lost_ns_ = now_ns;
+    if (!progress.refuses) cut_off_ns_ = now_ns;
   }
-  // A member that lags may still serve clients, so the later loss of its link counts again.
-  if (!std::ranges::includes(in_contact, in_contact_) || !std::ranges::includes(linked, linked_)) lost_ns_ = now_ns;
-  linked_ = linked;
-  in_contact_ = std::move(in_contact);
+  if (!before.empty()) lost_ns_ = now_ns;  // A member was removed.
 }
 
 void SessionGrace::Adjust(const coord::ZnodeFeed& znodes, std::uint64_t now_ns, std::vector<coord::Command>* due) {
@@ -47,7 +55,10 @@ bool SessionGrace::Postpone(const coord::ZnodeFeed& znodes, std::int64_t id, std
   if (postponed_.contains(id)) return true;
   const std::optional<std::uint64_t> timeout_ms = znodes.TimeoutMs(SessionId(static_cast<std::uint64_t>(id)));
   if (!timeout_ms) return false;
-  const std::uint64_t until_ns = lost_ns_.value_or(0) + *timeout_ms * kGraceNsPerMs;
+  const std::uint64_t timeout_ns = *timeout_ms * kGraceNsPerMs;
+  // A client pings within a third of the timeout, and the member gives it up when the renewal takes another third.
+  const std::uint64_t served_ns = cut_off_ns_ ? *cut_off_ns_ + std::min(cut_off_serves_ns_, timeout_ns * 2 / 3) : 0;
+  const std::uint64_t until_ns = std::max(lost_ns_.value_or(0), served_ns) + timeout_ns;
   if (until_ns <= now_ns) return false;
   postponed_.insert(id);
   postponed_until_.emplace(until_ns, id);

@@ -2,9 +2,11 @@
 //
 // A member answers its clients at once and logs their renewals a little later. If the member dies in between, the
 // logged deadline is less than one timeout after the last answer. The leader does not know which sessions were on that
-// member. So no ZooKeeper session expires until one timeout after the leader noticed the loss. A session's postponement
-// is fixed when the session first falls due, so a member that fails again and again cannot keep it alive. The loss of
-// the leader itself is handled by coord::ZnodeChores, which renews all sessions.
+// member. So no ZooKeeper session expires until one timeout after the leader noticed the loss. Unless the member's
+// process is known to have ended, it may be cut off and go on answering, so that time is added.
+//
+// A session's postponement is fixed when the session first falls due, so a member that fails again and again cannot
+// keep it alive. A new leader renews all sessions (coord::ZnodeChores), and counts every absent member as just lost.
 //
 // Owned by Housekeeping. Thread rule: the group's executor thread. Times are of the monotonic clock.
 #pragma once
@@ -24,6 +26,8 @@ namespace quorate::host {
 
 class SessionGrace {
  public:
+  explicit SessionGrace(std::uint64_t election_ns);
+
   // Call at every tick while this member leads. A member is lost if its link is down, or if it has not acknowledged
   // an entry that was committed a few ticks ago. The second rule notices a machine that fell silent.
   void Observe(const replica::Group& group, const std::set<ReplicaId>& linked, std::uint64_t now_ns);
@@ -35,10 +39,16 @@ class SessionGrace {
   // Returns false if session `id` may expire now.
   bool Postpone(const coord::ZnodeFeed& znodes, std::int64_t id, std::uint64_t now_ns);
 
-  std::set<ReplicaId> linked_;
-  std::set<ReplicaId> in_contact_;
-  std::vector<LogIndex> recent_commits_;  // at the last few ticks, oldest first
-  std::optional<std::uint64_t> lost_ns_;  // when the last loss was noticed
+  struct Contact {
+    bool linked = true;
+    bool acknowledges = true;
+  };
+
+  const std::uint64_t cut_off_serves_ns_;  // How long a member may answer clients after it was cut off.
+  std::map<ReplicaId, Contact> contacts_;
+  std::vector<LogIndex> recent_commits_;     // at the last few ticks, oldest first
+  std::optional<std::uint64_t> lost_ns_;     // when the last loss was noticed
+  std::optional<std::uint64_t> cut_off_ns_;  // the same, of a member that may be alive
   std::set<std::int64_t> postponed_;
   std::set<std::pair<std::uint64_t, std::int64_t>> postponed_until_;
 };

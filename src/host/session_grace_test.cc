@@ -27,7 +27,19 @@ TEST(SessionGraceTest, WithoutALossASessionEndsAtItsDeadline) {
   EXPECT_FALSE(leader.SessionLives());
 }
 
-TEST(SessionGraceTest, AfterALossSessionsLiveOneTimeoutAndLeasesEndAsBefore) {
+TEST(SessionGraceTest, AfterAMemberHasDiedSessionsLiveOneTimeoutAndLeasesEndAsBefore) {
+  LeaderWithSessions leader;
+  leader.Pass(4 * kSecond);
+  leader.linked.erase(kLostMember);
+  leader.group.peers[kLostMember].refuses = true;
+  leader.Pass(10 * kSecond);
+  EXPECT_TRUE(leader.SessionLives());
+  EXPECT_TRUE(leader.machine->Leases().empty());
+  leader.Pass(kSecond);
+  EXPECT_FALSE(leader.SessionLives());
+}
+
+TEST(SessionGraceTest, AfterAMemberWasCutOffSessionsAlsoOutliveItsLastAnswers) {
   for (const bool silent : {false, true}) {
     LeaderWithSessions leader;
     leader.Pass(4 * kSecond);
@@ -36,9 +48,8 @@ TEST(SessionGraceTest, AfterALossSessionsLiveOneTimeoutAndLeasesEndAsBefore) {
     } else {
       leader.linked.erase(kLostMember);
     }
-    leader.Pass(10 * kSecond);
+    leader.Pass(12 * kSecond + kSecond * 7 / 10);
     EXPECT_TRUE(leader.SessionLives());
-    EXPECT_TRUE(leader.machine->Leases().empty());
     leader.Pass(kSecond);
     EXPECT_FALSE(leader.SessionLives());
   }
@@ -46,7 +57,7 @@ TEST(SessionGraceTest, AfterALossSessionsLiveOneTimeoutAndLeasesEndAsBefore) {
 
 TEST(SessionGraceTest, AMemberThatFailsAgainAndAgainCannotKeepASessionAlive) {
   LeaderWithSessions leader;
-  for (int second = 0; second < 21; ++second) {
+  for (int second = 0; second < 24; ++second) {
     if (leader.linked.erase(kLostMember) == 0) leader.linked.insert(kLostMember);
     leader.Pass(kSecond);
   }

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -72,7 +73,7 @@ class Network {
   }
   void Send(ReplicaId from, ReplicaId to, Bytes frame) {
     const auto it = links_.find({std::min(from, to), std::max(from, to)});
-    if (it == links_.end() || deaf == std::pair(from, to)) return;
+    if (it == links_.end() || deaf == std::pair(from, to) || mute.contains(from)) return;
     executor_.After(500'000, [this, from, to, link = it->second, frame = std::move(frame)] {
       const auto now = links_.find({std::min(from, to), std::max(from, to)});
       if (now == links_.end() || now->second != link) return;
@@ -80,6 +81,8 @@ class Network {
     });
   }
   std::pair<ReplicaId, ReplicaId> deaf;  // from, to: frames are lost, and the link stays
+  std::set<ReplicaId> mute;              // All their frames are lost.
+  std::map<ReplicaId, std::uint64_t> busy_notices;
 
  private:
   struct Attached {
@@ -147,6 +150,7 @@ class Member {
     };
     options.refuse = [this] { return refuse; };
     options.hold = [this] { return hold; };
+    options.busy_notices = [this](ReplicaId peer) { return network_.busy_notices[peer]; };
     options.on_applied = [this] { told = machine.applied(); };
     options.on_removed = [this] { removed = true; };
     options.on_failure = [this](const Status& why) { failures.push_back(why.message()); };
@@ -251,6 +255,12 @@ class GroupTest : public ::testing::Test {
   void Fill(int count, std::size_t bytes = 500) {
     for (int i = 0; i < count; ++i) {
       ASSERT_EQ(Put(*Leader(), "put " + std::to_string(answered_) + std::string(bytes, 'x')), Fate::kApplied);
+    }
+  }
+  void RunWhileMuteMembersAreBusy(std::uint64_t ns) {
+    for (std::uint64_t done = 0; done < ns; done += kSecond / 20) {
+      RunFor(kSecond / 20);
+      for (const ReplicaId member : network_.mute) ++network_.busy_notices[member];
     }
   }
   void Flush() {
@@ -652,6 +662,41 @@ TEST_F(GroupTest, QuarantinedLeaderStopsLeadingAndServingButStillVotes) {
   Leader()->group().Propose("with its vote", 0, [&write](const ProposeResult& result) { write = result.fate; });
   RunUntil([&write] { return write.has_value(); });
   EXPECT_EQ(*write, Fate::kApplied);
+}
+
+TEST_F(GroupTest, FollowersWaitForABusyLeaderButNotForever) {
+  Begin(3);
+  Fill(1);
+  const ReplicaId leader = Leader()->id();
+  Group& follower = Follower().group();
+  network_.mute = {leader};
+  RunWhileMuteMembersAreBusy(9 * kSecond);
+  EXPECT_EQ(follower.leadership().leader, leader);
+  RunWhileMuteMembersAreBusy(4 * kSecond);
+  ASSERT_NE(Leader(), nullptr);
+  EXPECT_NE(follower.leadership().leader, leader);
+}
+
+TEST_F(GroupTest, ALeaderWaitsForBusyFollowersUntilTheirNoticesEnd) {
+  Begin(3);
+  Member& leader = *Leader();
+  network_.mute = {ReplicaId(1), ReplicaId(2), ReplicaId(3)};
+  network_.mute.erase(leader.id());
+  RunWhileMuteMembersAreBusy(3 * kSecond);
+  EXPECT_TRUE(leader.leads());
+  RunFor(kSecond);
+  EXPECT_FALSE(leader.leads());
+}
+
+TEST_F(GroupTest, ALeaderWithoutLinksToAQuorumStepsDownDespiteABusyFollower) {
+  Begin(5);
+  Member& leader = *Leader();
+  network_.mute = {Follower().id()};
+  for (auto& member : members_) {
+    if (member.get() != &leader && !network_.mute.contains(member->id())) member->Crash();
+  }
+  RunWhileMuteMembersAreBusy(kSecond);
+  EXPECT_FALSE(leader.leads());
 }
 
 TEST_F(GroupTest, ALostKeyspaceOfTheOnlyMemberIsReplayedOrNamesTheWayBack) {

@@ -110,6 +110,8 @@ class Node {
     leader_report_->Look(clock_.MonotonicNs());
     manager_.Ready();
     manager_.Watch(executor_);
+    serving_.reactors().MonitorStalls(config_.heartbeat_ns,
+                                      [this] { transport_->BroadcastOutOfBand(fleet::Router::BusyNotice()); });
     executor_.Run();
     spaces_->backends().LendTo({});
     serving_.reactors().Stop();
@@ -411,6 +413,7 @@ class Node {
       const std::vector<ReplicaId> removed = machine().removed_members();
       if (std::find(removed.begin(), removed.end(), config_.self) != removed.end()) Leave();
     };
+    options.busy_notices = [this](ReplicaId peer) { return spaces_->fleet().site().router.BusyNoticesOf(peer); };
     options.on_forgetful = [this](ReplicaId peer) { transport_->Condemn(peer); };
     options.on_failure = [this](const Status& why) {
       Fail(why.code() == StatusCode::kDataLoss ? keyspace_->MarkDamaged(why) : why);

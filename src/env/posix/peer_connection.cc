@@ -3,10 +3,13 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/post.hpp>
-#include <boost/asio/write.hpp>
+#include <cerrno>
+#include <system_error>
 #include <utility>
 
 #include "env/posix/host_port.h"
@@ -22,7 +25,8 @@ constexpr std::size_t kHandshakeReadBytes = 2 * kPeerHelloBytesMax;  // before a
 constexpr std::size_t kReadBytes = 64 << 10;
 constexpr std::size_t kCopyBelow = 8 << 10;  // smaller payloads are cheaper to copy than to have a buffer of their own
 constexpr std::size_t kBatchBytes = 1 << 20;
-constexpr std::size_t kLargeMax = 30;  // payloads per batch: with the pieces between them, the 64 buffers of one writev
+constexpr std::size_t kLargeMax = 30;  // payloads per batch: with the pieces between them, the buffers of one writev
+constexpr std::size_t kWriteBuffersMax = 64;
 // A peer that vanished without a word is given up after about 10 s, idle or not.
 constexpr int kKeepaliveIdleS = 4;
 constexpr int kKeepaliveIntervalS = 2;
@@ -55,9 +59,6 @@ struct PeerConnection::Tls {
   explicit Tls(int fd) : wire(fd) {}
   SocketWire wire;
   std::unique_ptr<TlsSession> session;
-  std::vector<asio::const_buffer> writing;  // of the batch that is being written
-  std::size_t next = 0;                     // of them
-  std::size_t offset = 0;                   // in it
 };
 
 PeerConnection::PeerConnection(asio::ip::tcp::socket socket, PeerConnectionEvents* events, PeerTraffic* traffic)
@@ -129,26 +130,15 @@ void PeerConnection::Shake() {
 
 void PeerConnection::ReadTls() {
   if (events_ == nullptr) return;
+  std::unique_lock lock(mutex_);
   const TlsSession::Outcome got = tls_->session->Read(read_buffer_);
+  if (IsFailure(got.state)) may_send_out_of_band_ = false;  // so the session's failure can be read without the lock
+  lock.unlock();
   if (got.bytes > 0) return OnRead(got.bytes);
   if (!IsFailure(got.state)) return Wait(got.state, &PeerConnection::ReadTls);
   if (got.state == TlsSession::State::kEnded) return Fail("End of file", PeerClose::kLost);
   // In TLS 1.3 whoever dialled learns only now that its certificate is refused.
   Fail(tls_->session->failure(), PeerClose::kTls);
-}
-
-void PeerConnection::WriteTls() {
-  if (events_ == nullptr) return;
-  Tls& tls = *tls_;
-  for (; tls.next < tls.writing.size(); ++tls.next, tls.offset = 0) {
-    const std::string_view piece(static_cast<const char*>(tls.writing[tls.next].data()), tls.writing[tls.next].size());
-    const TlsSession::Outcome put = tls.session->Write(piece.substr(tls.offset));
-    tls.offset += put.bytes;
-    if (IsFailure(put.state)) return Fail(tls.session->failure(), PeerClose::kLost);
-    if (put.state != TlsSession::State::kOk) return Wait(put.state, &PeerConnection::WriteTls);
-  }
-  OnWritten();
-  QueueFlush();
 }
 
 // A last word to who does not speak as this end does, without TLS and out of turn.
@@ -178,10 +168,21 @@ void PeerConnection::Send(PeerFrameKind kind, Bytes payload) {
   QueueFlush();
 }
 
+void PeerConnection::SendOutOfBand(std::string_view message) {
+  const std::lock_guard lock(mutex_);
+  if (!may_send_out_of_band_ || Drain() != TlsSession::State::kOk) return;
+  const PeerFrameHeader header = EncodePeerFrameHeader(PeerFrameKind::kMessage, version_, message);
+  out_of_band_.assign(header.data(), header.size()).append(message);
+  unsent_.emplace_back(out_of_band_);
+  Drain();  // The executor's next write sends any rest, and meets any error again.
+}
+
 void PeerConnection::Close() {
   events_ = nullptr;
   traffic_ = nullptr;
   queue_.clear();
+  const std::lock_guard lock(mutex_);
+  may_send_out_of_band_ = false;
   boost::system::error_code ignored;
   socket_.close(ignored);
 }
@@ -232,46 +233,27 @@ void PeerConnection::QueueFlush() {
 
 void PeerConnection::Write() {
   if (events_ == nullptr || writing_ || (tls_ != nullptr && !tls_->session->established())) return;
-  if (queue_.empty()) {
-    boost::system::error_code ignored;
-    if (finish_ && tls_ != nullptr) tls_->session->SendEnd();
-    if (finish_) socket_.shutdown(asio::socket_base::shutdown_send, ignored);
-    return;
+  if (!queue_.empty()) {
+    writing_ = true;
+    TakeBatch();
+    return WriteBatch();
   }
-  writing_ = true;
-  std::size_t bytes = 0;
-  const auto buffers = TakeBatch(&bytes);
-  batch_bytes_ = bytes;
-  if (tls_ != nullptr) {
-    tls_->writing = buffers;
-    tls_->next = tls_->offset = 0;
-    return WriteTls();
-  }
-  asio::async_write(socket_, buffers, [self = shared_from_this()](const boost::system::error_code& error, std::size_t) {
-    self->writing_ = false;
-    if (self->events_ == nullptr) return;
-    if (error) return self->Fail(error.message(), PeerClose::kLost);
-    self->OnWritten();
-    self->Write();
-  });
-}
-
-void PeerConnection::OnWritten() {
-  writing_ = false;
-  large_.clear();
-  queued_bytes_ -= batch_bytes_;
-  traffic_->bytes_sent += batch_bytes_;
-  ++traffic_->writes;
+  if (!finish_) return;
+  const std::lock_guard lock(mutex_);
+  may_send_out_of_band_ = false;
+  if (tls_ != nullptr) tls_->session->SendEnd();
+  boost::system::error_code ignored;
+  socket_.shutdown(asio::socket_base::shutdown_send, ignored);
 }
 
 // Moves frames from the queue into one gathered write. The staging string is complete before any buffer points into it.
-std::vector<asio::const_buffer> PeerConnection::TakeBatch(std::size_t* bytes) {
+void PeerConnection::TakeBatch() {
   staging_.clear();
-  large_.clear();
+  batch_bytes_ = 0;
   std::vector<std::size_t> cuts;  // where in the staging string the large payloads come in
-  while (!queue_.empty() && *bytes < kBatchBytes && large_.size() < kLargeMax) {
+  while (!queue_.empty() && batch_bytes_ < kBatchBytes && large_.size() < kLargeMax) {
     Queued& next = queue_.front();
-    *bytes += next.header.size() + next.payload.size();
+    batch_bytes_ += next.header.size() + next.payload.size();
     staging_.append(next.header.data(), next.header.size());
     if (next.payload.size() < kCopyBelow) {
       staging_.append(next.payload.view());
@@ -282,15 +264,64 @@ std::vector<asio::const_buffer> PeerConnection::TakeBatch(std::size_t* bytes) {
     queue_.pop_front();
     ++traffic_->frames_sent;
   }
-  std::vector<asio::const_buffer> buffers;
+  const std::lock_guard lock(mutex_);
   std::size_t from = 0;
   for (std::size_t i = 0; i < large_.size(); ++i) {
-    buffers.emplace_back(staging_.data() + from, cuts[i] - from);
-    buffers.emplace_back(large_[i].data(), large_[i].size());
+    unsent_.emplace_back(staging_.data() + from, cuts[i] - from);
+    unsent_.push_back(large_[i].view());
     from = cuts[i];
   }
-  if (from < staging_.size()) buffers.emplace_back(staging_.data() + from, staging_.size() - from);
-  return buffers;
+  if (from < staging_.size()) unsent_.emplace_back(staging_.data() + from, staging_.size() - from);
+  if (version_ != 0 && queue_.empty()) may_send_out_of_band_ = true;
+}
+
+void PeerConnection::WriteBatch() {
+  std::unique_lock lock(mutex_);
+  const TlsSession::State state = Drain();
+  const std::string error = write_error_;
+  lock.unlock();
+  if (IsFailure(state)) return Fail(error, PeerClose::kLost);
+  if (state != TlsSession::State::kOk) return Wait(state, &PeerConnection::WriteBatch);
+  writing_ = false;
+  large_.clear();
+  queued_bytes_ -= batch_bytes_;
+  traffic_->bytes_sent += batch_bytes_;
+  ++traffic_->writes;
+  if (!queue_.empty() || finish_) QueueFlush();
+}
+
+// Writes `unsent_` as far as the socket takes it. Returns kOk if nothing is left. REQUIRES the lock.
+TlsSession::State PeerConnection::Drain() {
+  while (!unsent_.empty()) {
+    auto [state, bytes] = WriteSome();
+    while (!unsent_.empty() && bytes >= unsent_.front().size()) {
+      bytes -= unsent_.front().size();
+      unsent_.pop_front();
+    }
+    if (bytes > 0) unsent_.front().remove_prefix(bytes);
+    if (state != TlsSession::State::kOk) return state;
+  }
+  return TlsSession::State::kOk;
+}
+
+TlsSession::Outcome PeerConnection::WriteSome() {
+  if (tls_ != nullptr) {
+    const TlsSession::Outcome put = tls_->session->Write(unsent_.front());
+    if (IsFailure(put.state)) write_error_ = tls_->session->failure();
+    return put;
+  }
+  std::array<iovec, kWriteBuffersMax> buffers;
+  msghdr message{};
+  message.msg_iov = buffers.data();
+  message.msg_iovlen = std::min(unsent_.size(), buffers.size());
+  for (std::size_t i = 0; i < message.msg_iovlen; ++i) {
+    buffers[i] = {const_cast<char*>(unsent_[i].data()), unsent_[i].size()};
+  }
+  const ssize_t sent = ::sendmsg(socket_.native_handle(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+  if (sent >= 0) return {TlsSession::State::kOk, static_cast<std::size_t>(sent)};
+  if (errno == EAGAIN || errno == EINTR) return {TlsSession::State::kWantWrite};
+  write_error_ = std::generic_category().message(errno);
+  return {TlsSession::State::kFailed};
 }
 
 void PeerConnection::Fail(const std::string& why, PeerClose how) {

@@ -1,7 +1,8 @@
 // PeerConnection: one socket between two nodes, cut into frames, with TLS or without. Knows nothing of members or
 // links, and of handshakes only TLS's own.
 //
-// Owned by TcpTransport. Thread rule: the executor's thread; the events come from the loop, never from inside a call.
+// Owned by TcpTransport. Thread rule: the executor's thread, except for SendOutOfBand; the events come from the loop,
+// never from inside a call.
 //
 // Invariants:
 //  1. Frames leave in the order of Send; all frames queued in one turn of the loop leave in one writev (as long as the
@@ -10,12 +11,13 @@
 //  3. Memory: what is queued (the owner looks at queued_bytes), one frame that is arriving, one read buffer.
 #pragma once
 
-#include <boost/asio/buffer.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/bytes.h"
@@ -65,6 +67,9 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   void StartReading();  // in the form of a handshake until SwitchTo
   void SwitchTo(std::uint8_t version, std::size_t payload_max);
   void Send(PeerFrameKind kind, Bytes payload);
+  // Writes a small message now, ahead of the queued ones, without help from the executor. The message is dropped if
+  // the socket is full or the handshake's frames are still queued. Any thread.
+  void SendOutOfBand(std::string_view message);
   void Close();
   // Sends what is queued, then ends the sending half; frames that still arrive are dropped by the owner. The other
   // end's close ends it.
@@ -84,8 +89,6 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
 
   void Shake();
   void ReadTls();
-  void WriteTls();
-  void OnWritten();
   bool SpeaksTls() const;
   template <class Then>
   void Wait(TlsSession::State wanted, Then then);
@@ -94,7 +97,10 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   void OnRead(std::size_t size);
   void QueueFlush();
   void Write();
-  std::vector<boost::asio::const_buffer> TakeBatch(std::size_t* bytes);
+  void TakeBatch();
+  void WriteBatch();
+  TlsSession::State Drain();
+  TlsSession::Outcome WriteSome();
   void Fail(const std::string& why, PeerClose how);
 
   boost::asio::ip::tcp::socket socket_;
@@ -113,6 +119,12 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   bool writing_ = false;
   bool flush_posted_ = false;
   bool finish_ = false;
+
+  std::mutex mutex_;  // Guards the following, the TLS session, and writing to and closing the socket.
+  std::deque<std::string_view> unsent_;  // The rest of the frames that are being written, in order.
+  std::string out_of_band_;              // The last such frame.
+  std::string write_error_;
+  bool may_send_out_of_band_ = false;
 };
 
 }  // namespace quorate::env

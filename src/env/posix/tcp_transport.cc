@@ -4,6 +4,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <functional>
+#include <mutex>
 #include <optional>
 #include <set>
 #include <utility>
@@ -132,6 +133,7 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   void Condemn(ReplicaId id);
   void Start(TransportListener* listener);
   void Send(ReplicaId to, Bytes frame);
+  void BroadcastOutOfBand(std::string_view frame);
   void Stop();
   std::uint16_t port() const { return acceptor_.local_endpoint().port(); }
   TcpTransportCounters counters() const;
@@ -199,6 +201,8 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   TransportListener* listener_ = nullptr;  // set while running
   std::map<ReplicaId, Peer> peers_;        // nodes stay where they are: sessions point at them
   std::map<const PeerConnection*, Session> sessions_;
+  std::mutex linked_mutex_;
+  std::set<PeerConnection*> linked_;  // The connections of all links, for other threads.
   std::uint64_t last_link_ = 0;
   std::uint64_t last_attempt_ = 0;
   PeerTraffic traffic_;
@@ -316,6 +320,11 @@ TcpTransportCounters TcpTransport::Impl::counters() const {
   return all;
 }
 
+void TcpTransport::Impl::BroadcastOutOfBand(std::string_view frame) {
+  const std::lock_guard lock(linked_mutex_);
+  for (PeerConnection* connection : linked_) connection->SendOutOfBand(frame);
+}
+
 void TcpTransport::Impl::Send(ReplicaId to, Bytes frame) {
   const auto found = peers_.find(to);
   if (found == peers_.end() || found->second.link == nullptr || found->second.link->closing) return;
@@ -395,6 +404,8 @@ void TcpTransport::Impl::Drop(Session& session) {
     if (peer->link == &session) {
       peer->link = nullptr;
       --counters_.links_open;
+      const std::lock_guard lock(linked_mutex_);
+      linked_.erase(session.connection.get());
     }
   }
   const auto connection = session.connection;
@@ -686,6 +697,10 @@ void TcpTransport::Impl::Promote(Session& session) {
     listener_->OnLinkDown(peer.id, old);
   }
   peer.link = &session;
+  {
+    const std::lock_guard lock(linked_mutex_);
+    linked_.insert(session.connection.get());
+  }
   if (std::exchange(peer.tell_when_up, false)) LogInfo("peer " + peer.address.ToString() + ": link up");
   listener_->OnLinkUp(peer.id, link, session.hello.incarnation);
 }
@@ -866,6 +881,9 @@ void TcpTransport::Start(TransportListener* listener) {
 }
 void TcpTransport::Send(ReplicaId peer, Bytes frame) {
   impl_->Send(peer, std::move(frame));
+}
+void TcpTransport::BroadcastOutOfBand(std::string_view frame) {
+  impl_->BroadcastOutOfBand(frame);
 }
 std::uint16_t TcpTransport::port() const {
   return impl_->port();

@@ -142,6 +142,9 @@ class TcpTransport final : public Transport {
   std::map<ReplicaId, TcpPeerState> peers() const;
   void Start(TransportListener* listener) override;
   void Send(ReplicaId peer, Bytes frame) override;
+  // Sends a small frame on every link, even while the executor is occupied. The frame may overtake others, and may be
+  // lost. This is the only method that any thread may call.
+  void BroadcastOutOfBand(std::string_view frame);
 
   std::uint16_t port() const;  // bound
   TcpTransportCounters counters() const;

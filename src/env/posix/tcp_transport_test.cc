@@ -10,6 +10,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -282,6 +283,30 @@ TEST_F(TcpTransportTest, FramesOfOneTurnLeaveInOneWrite) {
   for (int i = 0; i < 100; ++i) a.Send(2, "heartbeat");
   ASSERT_TRUE(Until([&] { return b.recorder.frames.size() == 100; }));
   EXPECT_EQ(a.transport->counters().writes, before + 1);
+}
+
+TEST_F(TcpTransportTest, OutOfBandFramesFromAnotherThreadDamageNoOtherFrame) {
+  constexpr std::size_t kFrames = 40;
+  for (const bool tls : {false, true}) {
+    Node a, b;
+    TcpTransportOptions options_a = OptionsOf(1), options_b = OptionsOf(2);
+    TlsOptions self_signed;
+    self_signed.self_signed = true;
+    if (tls) options_a.tls = options_b.tls = TlsContext::Open(self_signed).value();
+    OpenPair(a, b, options_a, options_b);
+    std::jthread sender([&a](const std::stop_token& stop) {  // It also meets the handshake.
+      for (; !stop.stop_requested(); usleep(100)) a.transport->BroadcastOutOfBand("notice");
+    });
+    ASSERT_TRUE(Until([&] { return !b.recorder.frames.empty(); }));
+    std::vector<std::string> sent;
+    for (std::size_t i = 0; i < kFrames; ++i) a.Send(2, sent.emplace_back(i * 20'000, static_cast<char>(i)));
+    ASSERT_TRUE(Until([&] {
+      std::erase(b.recorder.frames, "notice");
+      return b.recorder.frames.size() == kFrames;
+    }));
+    EXPECT_TRUE(b.recorder.frames == sent);
+    EXPECT_EQ(a.recorder.downs + b.recorder.downs, 0);
+  }
 }
 
 TEST_F(TcpTransportTest, NodesThatDialAtTheSameTimeKeepOneLink) {

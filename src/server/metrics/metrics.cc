@@ -140,7 +140,8 @@ void AddListener(const net::ServerMetrics& metrics, Exposition* out) {
                static_cast<double>(metrics.tls_failures));
 }
 
-void AddReactors(const std::vector<Reactors::Thread>& threads, Exposition* out) {
+void AddReactors(const Reactors& reactors, Exposition* out) {
+  const std::vector<Reactors::Thread>& threads = reactors.threads();
   const auto each = [&](const char* name, const char* help, const char* type, auto value) {
     out->Head(name, help, type);
     for (const Reactors::Thread& thread : threads) out->Sample(name, "reactor=\"" + thread.name + "\"", value(thread));
@@ -150,6 +151,8 @@ void AddReactors(const std::vector<Reactors::Thread>& threads, Exposition* out) 
        [](const auto& thread) { return thread.busy; });
   each("quorate_reactor_busy_seconds_total", "CPU time of the thread", "counter",
        [](const auto& thread) { return static_cast<double>(thread.busy_ns) / 1e9; });
+  out->Counter("quorate_reactor_stalled_seconds_total", "time in which long steps held up a thread's other work",
+               static_cast<double>(reactors.stalled_ns()) / 1e9);
   each("quorate_reactor_connections", "client connections that the thread serves", "gauge",
        [](const auto& thread) { return static_cast<double>(thread.counted.connections_open); });
 }
@@ -183,7 +186,7 @@ std::string RenderMetrics(const MetricsSources& sources) {
   AddMachine(sources.machine, &exposition);
   AddKeyspace(sources.machine.stats(), &exposition);
   if (sources.reactors.has_port()) AddListener(sources.reactors.Total(), &exposition);
-  AddReactors(sources.reactors.threads(), &exposition);
+  AddReactors(sources.reactors, &exposition);
   AddProcess(&exposition);
   sources.recovery.AddMetrics(&exposition);
   if (sources.vitals) AddVitalsMetrics(sources.vitals(), &exposition);

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "server/reactors/edge.h"
+#include "server/reactors/stall_monitor.h"
 
 namespace quorate::server {
 namespace {
@@ -25,7 +26,7 @@ std::uint64_t CpuNs(clockid_t clock) {
 }  // namespace
 
 Reactors::Reactors(coord::Backend& group, env::Executor& executor, net::Listener* port)
-    : home_(group, executor), port_(port), looked_ns_(net::Reactor::NowNs()) {
+    : executor_(executor), home_(group, executor), port_(port), looked_ns_(net::Reactor::NowNs()) {
   AddThread("home", ::pthread_self());
 }
 
@@ -51,6 +52,20 @@ void Reactors::Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby
   }
 }
 
+void Reactors::MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall) {
+  std::vector<StallMonitor::Loop> loops;
+  loops.reserve(threads_.size());
+  for (std::size_t i = 0; i < threads_.size(); ++i) {
+    loops.push_back({i == 0 ? &executor_ : &edges_[i - 1]->executor(), std::bind_front(CpuNs, threads_[i].clock)});
+  }
+  stalls_ = std::make_unique<StallMonitor>(loops, interval_ns, std::move(on_stall));
+  stalls_->Start();
+}
+
+std::uint64_t Reactors::stalled_ns() const {
+  return stalls_ == nullptr ? 0 : stalls_->stalled_ns();
+}
+
 std::vector<env::Executor*> Reactors::OfEdges() const {
   std::vector<env::Executor*> executors(edges_.size());
   std::ranges::transform(edges_, executors.begin(), [](const auto& edge) { return &edge->executor(); });
@@ -58,6 +73,7 @@ std::vector<env::Executor*> Reactors::OfEdges() const {
 }
 
 void Reactors::Stop() {
+  stalls_.reset();
   for (const auto& edge : edges_) edge->Stop();
   edges_.clear();
 }

@@ -19,6 +19,7 @@
 namespace quorate::server {
 
 class Edge;
+class StallMonitor;
 namespace spaces {
 class Lobby;
 }
@@ -40,6 +41,9 @@ class Reactors {
   // Before the port accepts. `at_home` is what it answers with.
   void Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby& lobby,
              const frontend::etcd::Options& options);
+  // Calls `on_stall` on another thread in each interval in which a reactor is stalled. REQUIRES that Start was called.
+  void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);
+  std::uint64_t stalled_ns() const;  // the sum of those intervals
   std::vector<env::Executor*> OfEdges() const;
   void Stop();  // while the group is there, and no space is lent
   // The group may have changed (edge/home.h).
@@ -59,12 +63,14 @@ class Reactors {
   void AddThread(std::string name, pthread_t thread);
   void SayWhenBusy();
 
+  env::Executor& executor_;
   edge::Home home_;
   net::Listener* const port_;
   std::vector<std::unique_ptr<Edge>> edges_;
   std::vector<Thread> threads_;  // home, then the edges
   std::uint64_t looked_ns_ = 0;
   std::uint64_t busy_seconds_ = 0;  // in a row, in which one was at its limit
+  std::unique_ptr<StallMonitor> stalls_;
 };
 
 }  // namespace quorate::server

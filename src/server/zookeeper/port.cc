@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "coord/znode/leaderless.h"
 #include "frontend/zookeeper/service.h"
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
@@ -18,8 +19,6 @@
 
 namespace quorate::server::zookeeper {
 namespace {
-
-constexpr std::uint64_t kElectionsWaitedFor = 5;  // of the shortest
 
 class OpenPort final : public Port {
  public:
@@ -54,7 +53,7 @@ class OpenPort final : public Port {
   frontend::zookeeper::Options ServiceOptions() const {
     frontend::zookeeper::Options options = settings_.service;
     options.server_id = roster_.OwnId();
-    options.leaderless_ns = std::max(options.leaderless_ns, kElectionsWaitedFor * around_.config.election_ns);
+    options.leaderless_ns = coord::ZnodeLeaderlessNs(around_.config.election_ns);
     if (options.connections_max == 0 || options.connections_max > around_.descriptors) {
       options.connections_max = around_.descriptors;
     }
@@ -92,7 +91,7 @@ class OpenPort final : public Port {
   Reconfig reconfig_{around_, roster_};
   frontend::zookeeper::Service service_;
   Facts facts_{around_, service_, roster_};
-  HttpPorts http_{around_.reactor, facts_};
+  HttpPorts http_{around_, facts_};
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
   Opening opening_{settings_.await_import, around_.host.machine().znodes(), around_.executor};
 };

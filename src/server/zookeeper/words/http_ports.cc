@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "base/log.h"
+#include "env/pacer.h"
 #include "net/http_server.h"
 #include "net/listener.h"
 #include "server/zookeeper/words/commands.h"
@@ -38,25 +39,34 @@ net::HttpResponse RouteMetrics(Facts& facts, std::string_view path, std::string_
 
 class HttpPorts::One final : public net::HttpService {
  public:
-  One(net::Reactor& reactor, Facts& facts, Route route)
-      : facts_(facts), route_(route), listener_(reactor, {.max_connections = kHttpConnectionsMax}, nullptr, this) {}
+  One(const Port::Surroundings& around, Facts& facts, Route route)
+      : facts_(facts),
+        route_(route),
+        pacer_(around.executor, around.clock),
+        listener_(around.reactor, {.max_connections = kHttpConnectionsMax}, nullptr, this) {}
   ~One() override { listener_.Close(); }
 
   Status Listen(const env::HostPort& at) { return listener_.Listen(at.host, at.port).status(); }
 
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
     if (request.method != "GET" && request.method != "HEAD") return done({.status = 405, .body = "use GET\n"});
-    const std::string_view target = request.target, path = target.substr(0, target.find('?'));
-    done(route_(facts_, path, target.substr(path.size())));
+    // Some commands list all znodes or all watches.
+    pacer_.Run([this, alive = std::weak_ptr(alive_), target = request.target, done = std::move(done)] {
+      if (alive.expired()) return;
+      const std::string_view path = std::string_view(target).substr(0, target.find('?'));
+      done(route_(facts_, path, std::string_view(target).substr(path.size())));
+    });
   }
 
  private:
   Facts& facts_;
   const Route route_;
+  env::Pacer pacer_;
   net::Listener listener_;
+  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-HttpPorts::HttpPorts(net::Reactor& reactor, Facts& facts) : reactor_(reactor), facts_(facts) {}
+HttpPorts::HttpPorts(const Port::Surroundings& around, Facts& facts) : around_(around), facts_(facts) {}
 HttpPorts::~HttpPorts() = default;
 
 Status HttpPorts::Open() {
@@ -66,7 +76,7 @@ Status HttpPorts::Open() {
        {std::tuple(std::string("admin.serverPort"), settings.admin, &RouteCommands),
         std::tuple(std::string("metricsProvider.httpPort"), settings.metrics, &RouteMetrics)}) {
     if (address.at.port == 0) continue;
-    const Status bound = open_.emplace_back(std::make_unique<One>(reactor_, facts_, route))->Listen(address.at);
+    const Status bound = open_.emplace_back(std::make_unique<One>(around_, facts_, route))->Listen(address.at);
     if (!bound.ok() && address.named) return {bound.code(), key + ": " + bound.message()};
     bound.ok() ? LogInfo(key + " is open on " + address.at.ToString())
                : LogWarn(key + " stays closed: " + bound.message());

@@ -8,14 +8,13 @@
 #include <vector>
 
 #include "base/result.h"
-#include "net/reactor.h"
 #include "server/zookeeper/words/facts.h"
 
 namespace quorate::server::zookeeper {
 
 class HttpPorts {
  public:
-  HttpPorts(net::Reactor& reactor, Facts& facts);
+  HttpPorts(const Port::Surroundings& around, Facts& facts);
   ~HttpPorts();
 
   Status Open();  // those that the settings ask for; it may be tried again
@@ -23,7 +22,7 @@ class HttpPorts {
  private:
   class One;
 
-  net::Reactor& reactor_;
+  const Port::Surroundings& around_;
   Facts& facts_;
   std::vector<std::unique_ptr<One>> open_;
 };

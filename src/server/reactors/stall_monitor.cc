@@ -1,0 +1,57 @@
+#include "server/reactors/stall_monitor.h"
+
+#include <pthread.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <utility>
+
+namespace quorate::server {
+namespace {
+
+// A loop that used less of an interval is idle, and is not woken for a probe.
+constexpr std::uint64_t kWorkingShareOfInterval = 50;
+// A heartbeat needs as many turns of the loop: its timer fires, the core runs, and the socket is written.
+constexpr int kProbeTurns = 3;
+
+void PostProbe(env::Executor* executor, std::shared_ptr<std::atomic<bool>> waits, int turns) {
+  if (turns == 0) return waits->store(false);
+  executor->Post(std::bind_front(PostProbe, executor, std::move(waits), turns - 1));
+}
+
+}  // namespace
+
+StallMonitor::StallMonitor(const std::vector<Loop>& loops, std::uint64_t interval_ns, std::function<void()> on_stall)
+    : interval_ns_(interval_ns), on_stall_(std::move(on_stall)) {
+  for (const Loop& loop : loops) watched_.push_back({loop, loop.cpu_ns(), std::make_shared<std::atomic<bool>>()});
+}
+
+void StallMonitor::Start() {
+  thread_ = std::jthread([this](const std::stop_token& stop) {
+    ::pthread_setname_np(::pthread_self(), "stall-monitor");
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any wake;
+    const std::chrono::nanoseconds interval(interval_ns_);
+    while (!wake.wait_for(lock, stop, interval, [&stop] { return stop.stop_requested(); })) Poll();
+  });
+}
+
+void StallMonitor::Poll() {
+  bool stalled = false;
+  for (Watched& one : watched_) {
+    const std::uint64_t before_ns = std::exchange(one.cpu_ns, one.loop.cpu_ns());
+    if (one.cpu_ns - before_ns < interval_ns_ / kWorkingShareOfInterval) continue;
+    if (one.probe_waits->exchange(true)) {
+      stalled = true;
+    } else {
+      PostProbe(one.loop.executor, one.probe_waits, kProbeTurns);
+    }
+  }
+  if (!stalled) return;
+  stalled_ns_ += interval_ns_;
+  on_stall_();
+}
+
+}  // namespace quorate::server

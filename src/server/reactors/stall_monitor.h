@@ -1,0 +1,53 @@
+// StallMonitor notices from a thread of its own that an event loop is working but does not get to its waiting tasks.
+//
+// Most long work is cut into time slices, but some cannot be: one transaction that compares a million keys is applied
+// in one step. Meanwhile the node sends no heartbeat, and its peers would take it for dead. So the node sends them a
+// busy notice for each stalled interval, and they postpone their elections (replica::GroupOptions::busy_notices).
+//
+// A loop that uses no CPU time is not stalled in this sense. If it hangs on a disk or a lock, or the process is frozen,
+// the peers elect another leader as usual.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <thread>
+#include <vector>
+
+#include "env/executor.h"
+
+namespace quorate::server {
+
+class StallMonitor {
+ public:
+  struct Loop {
+    env::Executor* executor;
+    std::function<std::uint64_t()> cpu_ns;  // Reads the CPU clock of the loop's thread.
+  };
+
+  // The loops outlive the monitor. `on_stall` is called from Poll.
+  StallMonitor(const std::vector<Loop>& loops, std::uint64_t interval_ns, std::function<void()> on_stall);
+
+  // Starts a thread that calls Poll once per interval, until the monitor is destroyed.
+  void Start();
+  // Posts a probe to each loop that is working. A loop that goes on working without running its probe is stalled.
+  void Poll();
+  // The sum of the intervals in which a loop was stalled. Any thread.
+  std::uint64_t stalled_ns() const { return stalled_ns_; }
+
+ private:
+  struct Watched {
+    Loop loop;
+    std::uint64_t cpu_ns;
+    std::shared_ptr<std::atomic<bool>> probe_waits;
+  };
+
+  std::vector<Watched> watched_;
+  const std::uint64_t interval_ns_;
+  const std::function<void()> on_stall_;
+  std::atomic<std::uint64_t> stalled_ns_ = 0;
+  std::jthread thread_;
+};
+
+}  // namespace quorate::server
