@@ -4,16 +4,18 @@ and with what `quorate doctor` says. Needs Debian's python3-grpcio.
 
 Usage: routes_test.py [--slow] [case...]. Each protection occurs in a default case; --slow has the other combinations.
 """
+import contextlib
 import http.client
 import json
 import os
 import re
+import subprocess
 import sys
 
 import grpc
 import routes
 from routes import FILTERED, GUARDED, KEY, MANAGEMENT, PUBLIC, ROOT, SECRET, zk
-from secured import NO_GATEWAY, PATIENCE_SECONDS, SPACES, SecuredMember, Security, exchange, run, wait_for
+from secured import NO_GATEWAY, PATIENCE_SECONDS, QUORATE, SPACES, SecuredMember, Security, exchange, free_ports, run, wait_for
 from cluster import ROOT as TREE
 
 sys.path.append(str(TREE / "tests/consul"))
@@ -224,6 +226,52 @@ def case(name, security, default, tenant):
     return test
 
 
+# ---- programs that stand in front of a member and have credentials of their own
+
+@contextlib.contextmanager
+def in_front_of(member, *arguments):
+    """Runs the program, and yields a connection to it."""
+    member.at["front"] = f"127.0.0.1:{free_ports(1)[0]}"
+    with open(member.member.log, "ab") as log, member.http("front", False) as connection:
+        with subprocess.Popen([QUORATE, *arguments, "--listen", member.at["front"]], stdout=log, stderr=log) as process:
+            try:
+                wait_for("its port", lambda: connection.connect() or True)
+                yield connection
+            finally:
+                process.terminate()
+
+
+def an_agent_lends_its_token_to_no_route():
+    with SecuredMember(Security(consul_policy="deny")) as member:
+        token = member.consul_tokens["default"]
+        (file := member.directory / "token").write_text(token)
+        with in_front_of(member, "agent", "--servers", member.at["consul", "default"], "--node", "host", "--data-dir", member.directory / "agent",
+                         "--token-file", file) as agent:
+            for kind, body in (("service", {"Name": SECRET, "Check": {"CheckID": "ttl", "TTL": "1h"}}), ("service", {"Name": "spare"}),
+                               ("check", {"Name": "spare", "TTL": "1h"})):
+                wait_for("a registration", lambda: exchange(agent, "PUT", f"/v1/agent/{kind}/register", body, {"X-Consul-Token": token})[0] == 200)
+            for method, route, access, *more in [*routes.CONSUL, ("PUT", "agent/leave", GUARDED)]:
+                path = "/v1/" + route + (more[0].format(**member.consul_ids["default"]) if more else "")
+                status, text = exchange(agent, method, path, *more[1:])
+                denied = status == 403 or (status == 409 and "Permission denied" in text) or (status, route) == (400, "agent/token/")
+                assert denied == (access in (GUARDED, MANAGEMENT)), (method, path, status, text)
+                assert token not in text and not (status == 200 and SECRET in text), (method, path, text)
+
+
+def dtx_serve_lends_its_user_to_no_route():
+    with SecuredMember(Security(users=("default",))) as member:
+        (file := member.directory / "databases.toml").write_text(f'[orders]\nkind = "postgresql"\nhost = "{member.directory}"\nuser = "shop"\n')
+        (password := member.directory / "password").write_text("password")
+        with in_front_of(member, "dtx", "serve", "--databases", file, "--endpoints", member.at["etcd"], "--user", "root",
+                         "--password-file", password) as server:
+            transaction = {"id": "0" * 32, "databases": ["orders"]}
+            for _, _, *paths in (row for rows in routes.ETCD.values() for row in rows):
+                for path in paths:
+                    status, text = exchange(server, "POST", f"/v3/{path}", transaction if path.startswith("dtx/") else {})
+                    assert status != 200 and KEY not in text, (path, text)
+            assert outcome(*exchange(server, "POST", "/v3/dtx/begin", {"databases": ["orders"]})) == DENIED
+
+
 OPEN, PROTECTED = "open to anyone who can connect", "the client ports are protected"
 TENANTS_ACLS_EXPOSED = ("the etcd port, the admin port, default's etcd port and the space's own etcd port expose what the space's own Consul port "
                         "and the space's own ZooKeeper port protect")
@@ -257,4 +305,4 @@ SLOW_CASES = [
 if __name__ == "__main__":
     slow = "--slow" in sys.argv
     sys.argv = [word for word in sys.argv if word != "--slow"]
-    run(SLOW_CASES if slow else [every_route_has_a_row, *DEFAULT_CASES])
+    run(SLOW_CASES if slow else [every_route_has_a_row, *DEFAULT_CASES, an_agent_lends_its_token_to_no_route, dtx_serve_lends_its_user_to_no_route])

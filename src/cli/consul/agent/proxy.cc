@@ -91,7 +91,6 @@ std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& request, net
 
 void Proxy::Handle(const net::HttpRequest& request, Answer done) {
   const std::string put = request.method == "PUT" ? PathOf(request) : "";
-  if (put == "/v1/agent/reload") return host_.reload(std::move(done));
   if (put.starts_with("/v1/agent/token/")) {
     return done({.status = 400, .body = "quorate agent has its tokens from --token-file and --default-token-file"});
   }
@@ -102,7 +101,10 @@ void Proxy::Handle(const net::HttpRequest& request, Answer done) {
   }
   const auto ours = put.starts_with("/v1/agent/") ? std::optional(request) : std::nullopt;
   servers_.Ask(std::move(question), [this, ours, done = std::move(done)](Result<net::HttpReply> reply) {
-    const Status taken = ours && reply.ok() && reply->status == 200 ? OnAccepted(*ours) : Status::Ok();
+    const bool accepted = ours && reply.ok() && reply->status == 200;
+    if (accepted && PathOf(*ours) == "/v1/agent/reload")
+      return host_.reload(done);  // The member has only authorized it.
+    const Status taken = accepted ? OnAccepted(*ours) : Status::Ok();
     done(taken.ok() ? Homeward(std::move(reply)) : net::HttpResponse{.status = 500, .body = taken.message()});
   });
 }
