@@ -166,6 +166,7 @@ class PostgresSession final : public Session {
   DatabaseAnswer Start(const Branch& name) override {
     DatabaseAnswer started = Session::Start(name);
     if (started.word != DatabaseAnswer::Word::kYes) return started;
+    name_outside_ = ApplicationName();
     const Result<Rows> named = Ask(connection_.get(), {"SET LOCAL application_name = '" + std::string(kMarker) + "'"});
     return named.ok() ? started : DatabaseAnswer{DatabaseAnswer::Word::kNo, named.status().message()};
   }
@@ -174,9 +175,8 @@ class PostgresSession final : public Session {
     const Result<Rows> rows = Ask(connection_.get(), statement, patience_seconds_);
     if (!rows.ok()) return rows.status();
     const std::string_view tag = PQcmdStatus(rows->get());
-    const char* const name = PQparameterStatus(connection_.get(), "application_name");
     // ROLLBACK TO SAVEPOINT has the same tag as ROLLBACK AND CHAIN, and COMMIT AND CHAIN leaves a transaction open.
-    if (tag == "ROLLBACK" && (name == nullptr || name != kMarker))
+    if (tag == "ROLLBACK" && ApplicationName() == name_outside_)
       return Status::FailedPrecondition("a statement has rolled the transaction back");
     if (tag == "COMMIT" || PQtransactionStatus(connection_.get()) != PQTRANS_INTRANS) {
       remaining_ = "the statements before this one, which ran " + std::string(tag) + ": " + statement.text;
@@ -193,9 +193,15 @@ class PostgresSession final : public Session {
  private:
   static constexpr std::string_view kMarker = "quorate dtx run";
 
+  std::string ApplicationName() const {
+    const char* const name = PQparameterStatus(connection_.get(), "application_name");
+    return name == nullptr ? "" : name;
+  }
+
   const Connection connection_;
   const int patience_seconds_;
   PostgreSql branch_;
+  std::string name_outside_;  // application_name before the transaction; a step may set its own inside.
   std::string remaining_;
 };
 

@@ -89,6 +89,8 @@ def a_step_that_would_end_the_transaction_is_refused():
         allowed = ("SAVEPOINT a", "DELETE FROM account", "ROLLBACK\nTO\ta", "ROLLBACK WORK TO SAVEPOINT a", "/* COMMIT */ SELECT 1")
         expect(run_steps(shop, statement("orders", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"),
                          *(statement(name, sql) for name in ("orders", "stock") for sql in allowed)), 0)
+        renamed = ("SET LOCAL application_name = 'mine'", "SAVEPOINT a", "ROLLBACK TO a")
+        expect(run_steps(shop, *(statement("orders", sql) for sql in renamed)), 0)
         shop.expect(0)
 
 
