@@ -5,6 +5,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <memory>
@@ -12,6 +13,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "base/quantities.h"
 #include "env/posix/host_port.h"
 
 namespace quorate::cli {
@@ -147,6 +149,10 @@ Result<std::string> HttpAsk(const client::Endpoint& endpoint, const std::string&
   if (socket.timed_out()) return socket.failure();
   return Status(StatusCode::kUnauthenticated,
                 session->failure().empty() ? socket.failure().message() : session->failure());
+}
+
+std::string_view HttpBody(std::string_view answer) {
+  return Trim(answer.substr(std::min(answer.find("\r\n\r\n"), answer.size())));
 }
 
 Status Knock(const client::Endpoint& endpoint, double seconds) {

@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "client/etcd_client.h"
 
@@ -15,6 +16,8 @@ std::optional<std::string> HttpGet(const client::Endpoint& endpoint, const std::
 Result<std::string> HttpGet(const client::Endpoint& endpoint, const std::string& path, double seconds);
 // The same of any request, after which the server closes.
 Result<std::string> HttpAsk(const client::Endpoint& endpoint, const std::string& request, double seconds = 5);
+// The body of such an answer, without surrounding white space.
+std::string_view HttpBody(std::string_view answer);
 
 // Whether something listens there; nothing is sent.
 Status Knock(const client::Endpoint& endpoint, double seconds);

@@ -61,10 +61,7 @@ std::vector<std::pair<std::string, double>> AskReactors(const client::Endpoint& 
 
 std::vector<server::health::Vitals> AskVitals(const client::Endpoint& endpoint) {
   const std::string answer = HttpGet(endpoint, "/vitals").value_or("");
-  const std::size_t end_of_headers = answer.find("\r\n\r\n");
-  if (end_of_headers == std::string::npos) return {};
-  return server::health::DecodeVitals(Trim(answer.substr(end_of_headers)))
-      .value_or(std::vector<server::health::Vitals>());
+  return server::health::DecodeVitals(HttpBody(answer)).value_or(std::vector<server::health::Vitals>());
 }
 
 Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& arguments) {

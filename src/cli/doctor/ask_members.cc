@@ -4,7 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "base/quantities.h"
 #include "cli/doctor/gather.h"
 #include "cli/http_get.h"
 
@@ -25,8 +24,7 @@ Reply AskForVitals(const std::string& url, bool named, ConnectionArguments how) 
     const bool tls = answer.status().code() == StatusCode::kUnauthenticated;
     return {url, named, tls ? Kind::kTls : Kind::kSilence, answer.status().message()};
   }
-  const std::string_view body =
-      Trim(std::string_view(*answer).substr(std::min(answer->find("\r\n\r\n"), answer->size())));
+  const std::string_view body = HttpBody(*answer);
   if (auto vitals = health::DecodeVitals(body)) return {url, named, Kind::kVitals, "", *std::move(vitals)};
   const std::string words(body.substr(0, kQuotedMax));
   if (answer->starts_with("HTTP/1.1 503")) return {url, named, Kind::kStarting, words};

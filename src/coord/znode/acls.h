@@ -33,7 +33,6 @@ class IndexedAcl {
   IndexedAcl& operator=(const IndexedAcl&) = delete;
 
   const Acl& entries() const { return entries_; }
-  bool operator==(const Acl& entries) const { return entries_ == entries; }
   std::uint32_t PermissionsOf(const ZnodeCaller& caller) const;
   // Whether `caller` has at least one of `permissions`.
   bool Allows(const ZnodeCaller& caller, std::uint32_t permissions) const {

@@ -247,7 +247,7 @@ void ZnodeTree::Rollback() {
 bool ZnodeTree::HasAcls() const {
   if (acls_.size() != 1) return acls_.size() > 1;
   const std::optional<Znode> config = Find(kConfigZnode);
-  return !config || *AclOf(*config) != Acl{{AclEntry::kRead, {"world", "anyone"}}};
+  return !config || AclOf(*config)->entries() != Acl{{AclEntry::kRead, {"world", "anyone"}}};
 }
 
 void ZnodeTree::Plant() {
