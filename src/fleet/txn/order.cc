@@ -6,6 +6,7 @@
 #include <numeric>
 #include <utility>
 
+#include "base/bug.h"
 #include "base/codec.h"
 #include "txn/names.h"
 
@@ -82,7 +83,7 @@ OrderPtr Order::Take(Desk& desk, Outbox& outbox, txn::Transaction transaction, T
   order->terms.way = parts.size() == 1                      ? Way::kAlone
                      : transaction.classic && order->writes ? Way::kClassic
                                                             : Way::kVotes;
-  order->first_place = FirstPlaceOf(order->terms, transaction.default_last);
+  order->first_place = FirstPlaceOf(order->terms, transaction.default_last && !QUORATE_BUG(across_default_first));
   return order;
 }
 

@@ -44,6 +44,7 @@ std::vector<SeededBug> TransactionBugs() {
       {"across_open_record_taken_for_aborted", "a part is aborted while its record may still commit",
        "fleet/txn/records.h", halves},
       {"across_gate_lets_through", "transactions go on while a backup pins its spaces", "fleet/txn/gate.h", {"backup"}},
+      {"across_default_first", "Run acquires default first, and Decide last", "coord/txn/messages.h", {"deadlock"}},
       {"across_sleeper_resolves_nothing",
        "the leader of a sleeping space does not look at old Prepares",
        "fleet/txn/resolver.h",
