@@ -67,7 +67,8 @@ def busy_spaces_are_spread_over_the_edges():
     for number, name in enumerate(SPACES):
         fleet.create(name, "--on", "n1,n2,n3", "--protocol", PROTOCOLS[number % 3])
         settle_in(fleet, name)
-    loads.enter_context(load(fleet.members, f"put --space s --spaces {len(SPACES)} --conns {4 * len(SPACES)} --inflight 4 --value-bytes 16"))
+    puts = f"put --space s --spaces {len(SPACES)} --conns {4 * len(SPACES)} --value-bytes 16"
+    loads.enter_context(load(fleet.members, puts + ("" if SANITIZER_FLAGS else " --inflight 4")))
     wait_lent(holders, len(SPACES))
     wait_for("each edge to have some", lambda: all(all(lent(node)) for node in holders))
 

@@ -18,6 +18,12 @@ fleet::FleetOptions FleetOptionsOf(FleetNode* node, const FleetNode::Parts& part
   options.cache_bytes = parts.config.memory_bytes / kSpacesCacheShare;
   options.backlog_bytes = parts.config.memory_bytes / kSpacesBacklogShare;
   options.has_reactors = parts.has_reactors;
+#if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
+  // A sanitized server would never reach the load at which it offloads spaces, so that code would go unchecked.
+  constexpr std::uint64_t kSanitizerSlowdown = 10;
+  options.lending.node_load /= kSanitizerSlowdown;
+  options.lending.space_load /= kSanitizerSlowdown / 2;
+#endif
   options.open_etcd_file = std::move(open_etcd_file);
   options.keep_last = [node](fleet::Copy& copy, fleet::Done done) { node->backups().KeepLast(copy, std::move(done)); };
   return options;
