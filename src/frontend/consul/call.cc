@@ -105,7 +105,10 @@ bool Call::IsSmall() const {
 }
 
 Status Call::Run() {
-  api.pacer(IsSmall()).Run([weak = weak_from_this()] {
+  const bool small = IsSmall();
+  if (small && route_.method == "GET")
+    return RunHandler();  // Timing the read of one key would cost as much as the read.
+  api.pacer(small).Run([weak = weak_from_this()] {
     if (const auto call = weak.lock()) call->Finish(call->RunHandler());
   });
   return {};

@@ -321,11 +321,11 @@ void Connection::EndFrame(std::size_t frame) {
 void Connection::Sent(std::size_t bytes) {
   if (dropped() || bytes == 0) return;
   sent_ += bytes;
-  output_moved_ns_ = service_.around_.clock.MonotonicNs();
+  output_moved_tick_ = service_.ticks_;
   if (sent_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
   if (output_.empty()) Empty(&output_);
   CountBuffers();
-  if (closed()) heard_ns_ = output_moved_ns_;
+  if (closed()) heard_ns_ = service_.around_.clock.MonotonicNs();
   if (!stalled_) return;
   KeepAlive();
   wake_();
@@ -339,7 +339,7 @@ void Connection::KeepAlive() {
 
 void Connection::CountBuffers() {
   const std::uint64_t output_bytes = output_.empty() ? 0 : output_.capacity();
-  if (output_bytes_ == 0 && output_bytes != 0) output_moved_ns_ = service_.around_.clock.MonotonicNs();
+  if (output_bytes_ == 0 && output_bytes != 0) output_moved_tick_ = service_.ticks_;
   service_.reads_.OnOutputChanged(std::exchange(output_bytes_, output_bytes), output_bytes);
   const std::uint64_t bytes = (input_.empty() ? 0 : input_.capacity()) + output_bytes;
   service_.buffered_bytes_ += bytes - std::exchange(buffered_bytes_, bytes);

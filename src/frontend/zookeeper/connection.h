@@ -53,8 +53,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Wake() { wake_(); }
   void ResumeReading();  // It is the turn of its long read.
   void KeepAlive();      // Counts the client as heard. Its pings are behind what it waits for.
-  std::uint64_t output_moved_ns() const { return output_moved_ns_; }  // when the output last began or advanced
-  bool IsOverdue(std::uint64_t now_ns) const;                         // of those that no session's end will close
+  std::uint64_t output_moved_tick() const { return output_moved_tick_; }  // when output last began or advanced
+  bool IsOverdue(std::uint64_t now_ns) const;                             // of those that no session's end will close
   std::uint64_t buffered_bytes() const { return buffered_bytes_; }
 
   ConnectionId id() const { return id_; }
@@ -162,8 +162,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::size_t sent_ = 0;                // of output_
   std::size_t unread_event_bytes_ = 0;  // at most
   std::uint64_t buffered_bytes_ = 0;
-  std::uint64_t output_bytes_ = 0;  // its part of buffered_bytes_
-  std::uint64_t output_moved_ns_ = 0;
+  std::uint64_t output_bytes_ = 0;       // its part of buffered_bytes_
+  std::uint64_t output_moved_tick_ = 0;  // Ticks need no clock, and do not pass while the server stalls.
   ConnectionTraffic traffic_;
 };
 

@@ -15,7 +15,7 @@ constexpr std::uint64_t kTicksOfSweep = 20;
 constexpr int kComplaintsOfSweep = 4;
 // Long answers wait while a third of the buffers is in use. The rest holds the largest answer, requests and events.
 constexpr std::uint64_t kShareOfLongAnswers = 3;
-constexpr std::uint64_t kUnreadOutputNs = 5'000'000'000;
+constexpr std::uint64_t kUnreadOutputTicks = 50;
 
 // "10.0.0.1" of "10.0.0.1:4711", and of "[::ffff:10.0.0.1]:4711", as a socket for both families says.
 std::string AddressOf(std::string_view peer) {
@@ -141,10 +141,9 @@ void Service::TendWaitingReads() {
     if (const auto connection = Find(id)) connection->KeepAlive();
   }
   // A client that has stopped reading must not hold the memory that other clients wait for.
-  const std::uint64_t now_ns = around_.clock.MonotonicNs();
   for (auto at = connections_.begin(); at != connections_.end() && reads_.waits_for_memory();) {
     Connection& connection = *at++->second;
-    if (connection.output().empty() || now_ns < connection.output_moved_ns() + kUnreadOutputNs) continue;
+    if (connection.output().empty() || ticks_ < connection.output_moved_tick() + kUnreadOutputTicks) continue;
     connection.Close("it does not read its answers, and other clients wait for the memory");
     connection.Drop();
   }
