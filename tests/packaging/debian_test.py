@@ -71,6 +71,8 @@ def the_unit_is_hardened():
         judged = subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=25", ROOT / "packaging/quorate.service"],
                                 capture_output=True, text=True, check=False)
         assert judged.returncode == 0 and re.search(r"exposure level.*: [0-2]\.", judged.stdout), judged.stdout + judged.stderr
+    else:
+        print("skip  the_unit_is_hardened: systemd-analyze is missing")
 
 
 def main():

@@ -2,6 +2,7 @@
 """A node never serves data that differs from the cluster's: diverged replicas, incomplete snapshots and reused names of spaces."""
 import hashlib
 import json
+import random
 import shutil
 import signal
 import socket
@@ -129,6 +130,26 @@ def a_diverged_replica_of_a_space_is_quarantined_and_its_node_forwards_clients()
         wait_for("the finding to go with the replica", lambda: not doctor(fleet))
 
 
+def a_diverged_replica_that_fails_its_own_checksums_is_rebuilt():
+    def write(fleet, value):
+        for key in ("a", "key", "z"):
+            fleet.put("shop", key, value + random.Random(1).randbytes(100_000).hex())
+
+    with Fleet(3) as fleet:
+        fleet.create("shop")
+        victim = diverge(fleet, "shop", write)
+        table = max(victim.data_dir.glob("keyspace/db/*.sst"), key=lambda file: file.stat().st_size)
+        data = bytearray(table.read_bytes())
+        data[len(data) // 2] ^= 1  # A start does not read large values.
+        table.write_bytes(data)
+        start(fleet, [victim])
+        assert victim.process.wait(PATIENCE_SECONDS) != 0 and "the keyspace is damaged" in victim.log_text()
+        start(fleet, [victim])
+        wait_for("all to agree", lambda: [member.status()["state"] for member in fleet.members] == ["agrees"] * 3)
+        fleet.wait_serving("shop", on=["n1", "n2", "n3"])
+        assert fleet.get("shop", "key", at=victim).startswith("right") and (victim.data_dir / "keyspace.damaged-1/db").exists()
+
+
 def without_a_majority_a_difference_is_only_reported():
     with Fleet(2) as fleet:
         fleet.put(None, "key", "first")
@@ -211,5 +232,5 @@ def a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name():
 if __name__ == "__main__":
     run([a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt,
          a_diverged_replica_of_a_space_is_quarantined_and_its_node_forwards_clients, without_a_majority_a_difference_is_only_reported,
-         the_finding_ends_when_the_differing_replica_is_removed,
+         a_diverged_replica_that_fails_its_own_checksums_is_rebuilt, the_finding_ends_when_the_differing_replica_is_removed,
          a_snapshot_whose_rows_lack_its_state_hash_is_not_restored, a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name])
