@@ -142,7 +142,7 @@ struct LogLoaded {  // the answer to Ready::load_log; empty entries = not there 
 struct Quiesce {                     // the host sees no work for this group and would stop ticking it
   std::vector<ReplicaId> away = {};  // without a link: they do not count, and the host wakes it when they are back
 };
-struct Wake {};  // ticks go on
+struct Wake {};  // Restarts the election timer and the quorum check: after Quiesce, or while a peer is busy.
 
 using Event =
     std::variant<Receive, Tick, LinkUp, LinkDown, LinkRefused, Persisted, Applied, Propose, ReadBarrier, ChangeMembers,

@@ -74,7 +74,7 @@ class Router final : public env::TransportListener {
   const Peer* Find(ReplicaId node_or_copy) const;  // null: never met
   LinkId LinkOf(ReplicaId node_or_copy) const;     // 0: none
   bool Hears(ReplicaId node_or_copy) const;        // linked, and not silent
-  // Counts those of the current link. Invariant 2 does not cover this number.
+  // Counts the notices on the current link. Invariant 2 does not cover this number.
   std::uint64_t BusyNoticesOf(ReplicaId node_or_copy) const;
   const std::map<coord::Seat, Peer>& peers() const { return peers_; }
 

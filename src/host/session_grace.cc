@@ -14,7 +14,7 @@ constexpr std::uint64_t kGraceNsPerMs = 1'000'000;
 
 }  // namespace
 
-// Zab's leader is the slowest to notice that it is alone. It takes up to four election timeouts.
+// Zab's leader is the slowest to notice that it is alone. Its quorum check takes up to four election timeouts.
 SessionGrace::SessionGrace(std::uint64_t election_ns)
     : cut_off_serves_ns_(4 * election_ns + coord::ZnodeLeaderlessNs(election_ns)) {}
 
@@ -28,9 +28,7 @@ void SessionGrace::Observe(const replica::Group& group, const std::set<ReplicaId
     const Contact now = contacts_[id] = {linked.contains(id), progress.match >= expected && linked.contains(id)};
     const Contact was = before[id];
     before.erase(id);
-    if (now.linked >= was.linked && now.acknowledges >= was.acknowledges) continue;
-    lost_ns_ = now_ns;
-    if (!progress.refuses) cut_off_ns_ = now_ns;
+    if (now.linked < was.linked || now.acknowledges < was.acknowledges) lost_ns_ = now_ns;
   }
   if (!before.empty()) lost_ns_ = now_ns;  // A member was removed.
 }
@@ -57,8 +55,7 @@ bool SessionGrace::Postpone(const coord::ZnodeFeed& znodes, std::int64_t id, std
   if (!timeout_ms) return false;
   const std::uint64_t timeout_ns = *timeout_ms * kGraceNsPerMs;
   // A client pings within a third of the timeout, and the member gives it up when the renewal takes another third.
-  const std::uint64_t served_ns = cut_off_ns_ ? *cut_off_ns_ + std::min(cut_off_serves_ns_, timeout_ns * 2 / 3) : 0;
-  const std::uint64_t until_ns = std::max(lost_ns_.value_or(0), served_ns) + timeout_ns;
+  const std::uint64_t until_ns = lost_ns_.value_or(0) + std::min(cut_off_serves_ns_, timeout_ns * 2 / 3) + timeout_ns;
   if (until_ns <= now_ns) return false;
   postponed_.insert(id);
   postponed_until_.emplace(until_ns, id);

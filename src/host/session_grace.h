@@ -2,8 +2,8 @@
 //
 // A member answers its clients at once and logs their renewals a little later. If the member dies in between, the
 // logged deadline is less than one timeout after the last answer. The leader does not know which sessions were on that
-// member. So no ZooKeeper session expires until one timeout after the leader noticed the loss. Unless the member's
-// process is known to have ended, it may be cut off and go on answering, so that time is added.
+// member. The member may also be alive and cut off, and go on answering until it notices that. So no ZooKeeper session
+// expires until that time and one timeout have passed since the leader noticed the loss.
 //
 // A session's postponement is fixed when the session first falls due, so a member that fails again and again cannot
 // keep it alive. A new leader renews all sessions (coord::ZnodeChores), and counts every absent member as just lost.
@@ -46,9 +46,8 @@ class SessionGrace {
 
   const std::uint64_t cut_off_serves_ns_;  // How long a member may answer clients after it was cut off.
   std::map<ReplicaId, Contact> contacts_;
-  std::vector<LogIndex> recent_commits_;     // at the last few ticks, oldest first
-  std::optional<std::uint64_t> lost_ns_;     // when the last loss was noticed
-  std::optional<std::uint64_t> cut_off_ns_;  // the same, of a member that may be alive
+  std::vector<LogIndex> recent_commits_;  // at the last few ticks, oldest first
+  std::optional<std::uint64_t> lost_ns_;  // when the last loss was noticed
   std::set<std::int64_t> postponed_;
   std::set<std::pair<std::uint64_t, std::int64_t>> postponed_until_;
 };

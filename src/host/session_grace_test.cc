@@ -27,19 +27,7 @@ TEST(SessionGraceTest, WithoutALossASessionEndsAtItsDeadline) {
   EXPECT_FALSE(leader.SessionLives());
 }
 
-TEST(SessionGraceTest, AfterAMemberHasDiedSessionsLiveOneTimeoutAndLeasesEndAsBefore) {
-  LeaderWithSessions leader;
-  leader.Pass(4 * kSecond);
-  leader.linked.erase(kLostMember);
-  leader.group.peers[kLostMember].refuses = true;
-  leader.Pass(10 * kSecond);
-  EXPECT_TRUE(leader.SessionLives());
-  EXPECT_TRUE(leader.machine->Leases().empty());
-  leader.Pass(kSecond);
-  EXPECT_FALSE(leader.SessionLives());
-}
-
-TEST(SessionGraceTest, AfterAMemberWasCutOffSessionsAlsoOutliveItsLastAnswers) {
+TEST(SessionGraceTest, AfterALossSessionsOutliveTheMembersLastAnswersAndLeasesEndAsBefore) {
   for (const bool silent : {false, true}) {
     LeaderWithSessions leader;
     leader.Pass(4 * kSecond);
@@ -50,6 +38,7 @@ TEST(SessionGraceTest, AfterAMemberWasCutOffSessionsAlsoOutliveItsLastAnswers) {
     }
     leader.Pass(12 * kSecond + kSecond * 7 / 10);
     EXPECT_TRUE(leader.SessionLives());
+    EXPECT_TRUE(leader.machine->Leases().empty());
     leader.Pass(kSecond);
     EXPECT_FALSE(leader.SessionLives());
   }

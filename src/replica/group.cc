@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <map>
-#include <span>
 #include <utility>
 #include <vector>
 
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "replica/busy_peers.h"
 #include "replica/driver.h"
 #include "replica/log_release.h"
 #include "replica/peer_message.h"
@@ -22,7 +22,6 @@
 namespace quorate::replica {
 namespace {
 
-constexpr std::uint64_t kBusyLeaderMaxNs = 10'000'000'000;
 constexpr std::uint64_t kTicksBetweenSweeps = 10;  // deadlines are seconds; looking every 100 ms is close enough
 // Heartbeats, votes and acknowledgements are smaller, appends that carry anything are larger.
 constexpr std::size_t kSmallMessageBytes = 256;
@@ -221,10 +220,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     driver_.Step(consensus::LinkDown{peer, link});
     if (snapshots_ != nullptr) snapshots_->OnLinkDown(peer);
   }
-  void OnLinkRefused(ReplicaId peer) override {
-    peers_.LinkRefused(peer);
-    driver_.Step(consensus::LinkRefused{peer});
-  }
+  void OnLinkRefused(ReplicaId peer) override { driver_.Step(consensus::LinkRefused{peer}); }
   void OnFrame(ReplicaId peer, LinkId link, Bytes frame) override {
     std::optional<PeerMessage> message = DecodePeerMessage(options_.group, frame);
     if (!message) {  // another version or group; the transport has checked cluster and sender
@@ -262,6 +258,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       return;
     }
     sleep_.OnHeard(peer);
+    busy_peers_.OnMessage(peer);
     if (peer == leadership_.leader) dispatch_.leader_silent_ticks = 0;
     driver_.Step(consensus::Receive{peer, link, std::move(message.payload)});
   }
@@ -313,7 +310,13 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (snapshots_ != nullptr && !snapshots_->OnFrame(peer, message.payload)) ++messages_dropped_;
   }
   void OnMessage(ReplicaId peer, LinkId, Lull) { sleep_.OnLull(peer); }
-  void OnMessage(ReplicaId, LinkId, Rouse) { sleep_.Wake(); }
+  void OnMessage(ReplicaId peer, LinkId, Rouse) {
+    sleep_.Wake();
+    if (options_.busy_notices && leadership_.role != consensus::Role::kLeader) Send(peer, NotLeading{});
+  }
+  void OnMessage(ReplicaId peer, LinkId, NotLeading) {
+    if (peer == leadership_.leader) busy_peers_.OnLeaderResigned();
+  }
 
   bool IsOwn(const consensus::Origin& origin, ReplicaId peer) {
     const bool own = origin.replica == peer;
@@ -354,6 +357,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     leadership_ = leadership;
     if (snapshots_ != nullptr) snapshots_->OnLeadership(leadership);
     if (!other_term) return;
+    busy_peers_.OnNewLeadership();
     if (leadership.leader == options_.core.self) ++terms_led_;
     dispatch_.grace_ends_ns = env_.clock.MonotonicNs() + options_.core.election_ticks * options_.tick_ns;
     dispatch_.leader_silent_ticks = 0;
@@ -634,21 +638,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void Tick(std::uint64_t ticks) {
     ticks_unswept_ += ticks;
     dispatch_.leader_silent_ticks += ticks;
-    if (ticks > 0 && ShouldWaitForBusyPeer()) driver_.StepInPump(consensus::Wake{});  // It restarts the core's timers.
-    for (; ticks > 0; --ticks) driver_.StepInPump(consensus::Tick{});
-  }
-  // Whether a new busy notice has come from this follower's leader, or from one of this leader's voters. A follower
-  // waits only so long, because the leader may be in an endless loop. A leader waits only if it has a quorum to wait
-  // for.
-  bool ShouldWaitForBusyPeer() {
-    if (!options_.busy_notices || !leadership_.leader) return false;
-    const bool leads = *leadership_.leader == options_.core.self;
-    std::uint64_t notices = 0;
-    for (const ReplicaId peer : leads ? std::span(standing_.in_force.voters) : std::span(&*leadership_.leader, 1)) {
-      notices += options_.busy_notices(peer);
+    if (busy_peers_.OnTicks(ticks, leadership_, standing_.in_force)) {
+      driver_.StepInPump(consensus::Wake{});
+      if (leadership_.leader != options_.core.self) Send(*leadership_.leader, Rouse{});  // It may answer NotLeading.
     }
-    if (std::exchange(busy_notices_seen_, notices) >= notices) return false;
-    return leads ? sleep_.HasLinksToAQuorum() : dispatch_.leader_silent_ticks * options_.tick_ns < kBusyLeaderMaxNs;
+    for (; ticks > 0; --ticks) driver_.StepInPump(consensus::Tick{});
   }
   void OnRing(std::uint64_t ticks) {
     driver_.SchedulePump();
@@ -700,7 +694,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   std::uint64_t messages_dropped_ = 0;
   std::uint64_t read_barriers_ = 0;
   std::uint64_t ticks_unswept_ = 0;
-  std::uint64_t busy_notices_seen_ = 0;
+  BusyPeers busy_peers_{options_};
   Ticker ticker_{GridOf(options_), env_.executor, env_.clock, [this](std::uint64_t ticks) { OnRing(ticks); }};
   Sleep sleep_{options_.core.self, options_.sleep_after_ticks, driver_, *this};
   std::unique_ptr<Snapshots> snapshots_;

@@ -59,7 +59,6 @@ struct PeerProgress {
   bool live = false;       // there is a link now, or was one less than GroupOptions::liveness_ns ago
   bool snapshot = false;   // it is behind the start of the log: a snapshot is under way
   bool caught_up = false;  // close enough to vote (Raft thesis 4.2.1); learners are promoted then
-  bool refuses = false;    // Nobody listens at its address, so its process has ended.
 };
 
 class Snapshots;     // replica/snapshots.h
@@ -99,8 +98,8 @@ struct GroupOptions {
   // While it says yes (flushing is behind), a leader lets proposals wait until their deadline; more than
   // pending_bytes_max of them are refused. Asked again with every tick. May be empty.
   std::function<bool()> hold;
-  // Counts the notices by which a member's node has said that it is alive but busy. While the count grows, the member's
-  // silence starts no election. The count may drop to 0. May be empty.
+  // Counts the notices by which a member's node has said that it is alive but busy (replica/busy_peers.h). The count
+  // may drop to 0. May be empty.
   std::function<std::uint64_t(ReplicaId)> busy_notices;
   // After each turn of the loop in which entries were applied, before their answers; may be empty.
   std::function<void()> on_applied;

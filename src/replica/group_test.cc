@@ -257,10 +257,10 @@ class GroupTest : public ::testing::Test {
       ASSERT_EQ(Put(*Leader(), "put " + std::to_string(answered_) + std::string(bytes, 'x')), Fate::kApplied);
     }
   }
-  void RunWhileMuteMembersAreBusy(std::uint64_t ns) {
+  void RunWhileBusy(const std::set<ReplicaId>& busy, std::uint64_t ns) {
     for (std::uint64_t done = 0; done < ns; done += kSecond / 20) {
       RunFor(kSecond / 20);
-      for (const ReplicaId member : network_.mute) ++network_.busy_notices[member];
+      for (const ReplicaId member : busy) ++network_.busy_notices[member];
     }
   }
   void Flush() {
@@ -670,9 +670,9 @@ TEST_F(GroupTest, FollowersWaitForABusyLeaderButNotForever) {
   const ReplicaId leader = Leader()->id();
   Group& follower = Follower().group();
   network_.mute = {leader};
-  RunWhileMuteMembersAreBusy(9 * kSecond);
+  RunWhileBusy(network_.mute, 9 * kSecond);
   EXPECT_EQ(follower.leadership().leader, leader);
-  RunWhileMuteMembersAreBusy(4 * kSecond);
+  RunWhileBusy(network_.mute, 4 * kSecond);
   ASSERT_NE(Leader(), nullptr);
   EXPECT_NE(follower.leadership().leader, leader);
 }
@@ -682,21 +682,30 @@ TEST_F(GroupTest, ALeaderWaitsForBusyFollowersUntilTheirNoticesEnd) {
   Member& leader = *Leader();
   network_.mute = {ReplicaId(1), ReplicaId(2), ReplicaId(3)};
   network_.mute.erase(leader.id());
-  RunWhileMuteMembersAreBusy(3 * kSecond);
+  RunWhileBusy(network_.mute, 3 * kSecond);
   EXPECT_TRUE(leader.leads());
   RunFor(kSecond);
   EXPECT_FALSE(leader.leads());
 }
 
-TEST_F(GroupTest, ALeaderWithoutLinksToAQuorumStepsDownDespiteABusyFollower) {
+TEST_F(GroupTest, ALeaderThatHearsNoQuorumStepsDownDespiteABusyFollower) {
   Begin(5);
   Member& leader = *Leader();
-  network_.mute = {Follower().id()};
-  for (auto& member : members_) {
-    if (member.get() != &leader && !network_.mute.contains(member->id())) member->Crash();
-  }
-  RunWhileMuteMembersAreBusy(kSecond);
+  for (auto& member : members_) network_.mute.insert(member->id());
+  network_.mute.erase(leader.id());
+  RunWhileBusy({Follower().id()}, kSecond);
   EXPECT_FALSE(leader.leads());
+}
+
+TEST_F(GroupTest, FollowersDoNotWaitForABusyLeaderThatHasSteppedDown) {
+  Begin(3);
+  Member& former = *Leader();
+  for (auto& member : members_) network_.mute.insert(member->id());
+  network_.mute.erase(former.id());
+  RunUntil([&former] { return !former.leads(); });
+  network_.mute.clear();
+  RunWhileBusy({former.id()}, 2 * kSecond);
+  EXPECT_NE(Leader(), nullptr);
 }
 
 TEST_F(GroupTest, ALostKeyspaceOfTheOnlyMemberIsReplayedOrNamesTheWayBack) {

@@ -16,7 +16,8 @@ enum Kind : std::uint8_t {
   kSnapshot = 4,
   kForwardChange = 5,
   kLull = 6,
-  kRouse = 7
+  kRouse = 7,
+  kNotLeading = 8
 };
 
 void PutOrigin(const consensus::Origin& origin, Writer& w) {
@@ -58,6 +59,7 @@ struct BodyEncoder {
   }
   void operator()(const Lull&) const { w.Put8(kLull); }
   void operator()(const Rouse&) const { w.Put8(kRouse); }
+  void operator()(const NotLeading&) const { w.Put8(kNotLeading); }
   void operator()(const SnapshotFrame& m) const {
     w.Put8(kSnapshot);
     w.PutRaw(m.payload.view());
@@ -99,6 +101,8 @@ std::optional<PeerMessage> DecodeBody(Reader& r, const Bytes& frame) {
       return r.Done() ? std::optional<PeerMessage>(Lull{}) : std::nullopt;
     case kRouse:
       return r.Done() ? std::optional<PeerMessage>(Rouse{}) : std::nullopt;
+    case kNotLeading:
+      return r.Done() ? std::optional<PeerMessage>(NotLeading{}) : std::nullopt;
     default:
       return std::nullopt;
   }

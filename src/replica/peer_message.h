@@ -44,8 +44,9 @@ struct SnapshotFrame {  // snapshot_message.h
 };
 struct Lull {};  // sleep.h; between copies of a space only
 struct Rouse {};
-using PeerMessage =
-    std::variant<CoreMessage, ForwardedProposal, ForwardedChange, ProposalRefused, SnapshotFrame, Lull, Rouse>;
+struct NotLeading {};  // The answer to a Rouse from a follower that may be waiting for a busy leader (busy_peers.h).
+using PeerMessage = std::variant<CoreMessage, ForwardedProposal, ForwardedChange, ProposalRefused, SnapshotFrame, Lull,
+                                 Rouse, NotLeading>;
 
 Bytes EncodePeerMessage(GroupId group, const PeerMessage& message);
 std::optional<PeerMessage> DecodePeerMessage(GroupId group, const Bytes& frame);

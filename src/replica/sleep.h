@@ -55,13 +55,13 @@ class Sleep {
   void AfterPump() {
     if (trying_ != Trying::kNot) Conclude();
   }
-  bool HasLinksToAQuorum() const;
 
  private:
   enum class Trying : std::uint8_t { kNot, kAsLeader, kAsFollower, kAlone };
   void Conclude();
   void Rise();
   void RouseLeader();
+  bool HasLinksToAQuorum() const;
 
   const ReplicaId self_;
   const std::uint64_t after_ticks_;

@@ -122,7 +122,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
 
   std::mutex mutex_;  // Guards the following, the TLS session, and writing to and closing the socket.
   std::deque<std::string_view> unsent_;  // The rest of the frames that are being written, in order.
-  std::string out_of_band_;              // The last such frame.
+  std::string out_of_band_;              // The last out-of-band frame.
   std::string write_error_;
   bool may_send_out_of_band_ = false;
 };

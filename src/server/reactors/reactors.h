@@ -43,7 +43,7 @@ class Reactors {
              const frontend::etcd::Options& options);
   // Calls `on_stall` on another thread in each interval in which a reactor is stalled. REQUIRES that Start was called.
   void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);
-  std::uint64_t stalled_ns() const;  // the sum of those intervals
+  std::uint64_t stalled_ns() const;  // The total length of the stalled intervals.
   std::vector<env::Executor*> OfEdges() const;
   void Stop();  // while the group is there, and no space is lent
   // The group may have changed (edge/home.h).

@@ -12,7 +12,7 @@ namespace {
 
 // A loop that used less of an interval is idle, and is not woken for a probe.
 constexpr std::uint64_t kWorkingShareOfInterval = 50;
-// A heartbeat needs as many turns of the loop: its timer fires, the core runs, and the socket is written.
+// The probe takes three turns of the loop, like a heartbeat: its timer fires, the core runs, and the socket is written.
 constexpr int kProbeTurns = 3;
 
 void PostProbe(env::Executor* executor, std::shared_ptr<std::atomic<bool>> waits, int turns) {

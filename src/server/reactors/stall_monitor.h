@@ -2,10 +2,9 @@
 //
 // Most long work is cut into time slices, but some cannot be: one transaction that compares a million keys is applied
 // in one step. Meanwhile the node sends no heartbeat, and its peers would take it for dead. So the node sends them a
-// busy notice for each stalled interval, and they postpone their elections (replica::GroupOptions::busy_notices).
+// busy notice for each stalled interval, and they postpone their elections (replica/busy_peers.h).
 //
-// A loop that uses no CPU time is not stalled in this sense. If it hangs on a disk or a lock, or the process is frozen,
-// the peers elect another leader as usual.
+// A loop that uses no CPU time is not stalled in this sense, so a frozen process or a hanging disk causes no notice.
 #pragma once
 
 #include <atomic>
