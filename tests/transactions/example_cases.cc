@@ -55,6 +55,13 @@ struct Shop {
     const MYSQL* const connected = mysql_real_connect(my, "127.0.0.1", "shop", nullptr, "shop", port, nullptr, 0);
     Expect(connected != nullptr, mysql_error(my));
   }
+  ~Shop() {
+    PQfinish(pg);
+    mysql_close(my);
+  }
+  Shop(const Shop&) = delete;
+  Shop& operator=(const Shop&) = delete;
+
   bool Move() {  // PostgreSQL's failure is seen by Commit
     PQclear(PQexec(pg, "UPDATE account SET amount = amount - 1 WHERE id = 1"));
     return mysql_query(my, "UPDATE account SET amount = amount + 1 WHERE id = 1") == 0;
