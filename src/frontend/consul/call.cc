@@ -106,8 +106,7 @@ bool Call::IsSmall() const {
 
 Status Call::Run() {
   const bool small = IsSmall();
-  if (small && route_.method == "GET")
-    return RunHandler();  // Timing the read of one key would cost as much as the read.
+  if (small && route_.method == "GET") return RunHandler();  // The read of one key is too short to need a time slice.
   api.pacer(small).Run([weak = weak_from_this()] {
     if (const auto call = weak.lock()) call->Finish(call->RunHandler());
   });
