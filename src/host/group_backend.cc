@@ -177,7 +177,9 @@ bool GroupBackend::OverQuota(std::uint64_t cost) const {
 void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   const coord::Alarm alarm{self_.id, coord::AlarmType::kNoSpace};
   const std::vector<coord::Alarm> active = machine_.alarms();
-  if (raising_ || std::find(active.begin(), active.end(), alarm) != active.end()) {
+  // Compacted history counts until it has been removed. An alarm raised meanwhile would stay after there is room again.
+  const bool shrinking = machine_.stats().keyspace.compaction_backlog != 0;
+  if (raising_ || shrinking || std::find(active.begin(), active.end(), alarm) != active.end()) {
     return executor_.Post(std::move(done));
   }
   QUORATE_PROBE(host_quota_met);

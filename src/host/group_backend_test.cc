@@ -37,6 +37,18 @@ TEST(GroupBackendTest, TheAlarmIsRaisedWheneverTheQuotaIsMet) {
   }
 }
 
+TEST(GroupBackendTest, WriteBeforeCompactedHistoryIsRemovedRaisesNoAlarm) {
+  TestMember member;
+  for (const char* key : {"a", "b"}) EXPECT_EQ(member.Ask(TestMember::Put(key, 40'000)), "ok");
+  EXPECT_EQ(member.Ask(coord::DeleteRangeRequest{"a", "z", false}), "ok");
+  member.group.Execute(coord::EncodeCommand({{}, coord::CompactRequest{member.machine->revision()}}));
+  ASSERT_NE(member.machine->stats().keyspace.compaction_backlog, 0u);
+
+  EXPECT_EQ(member.Ask(TestMember::Put("c", 40'000)), kNoSpace);
+  EXPECT_TRUE(member.machine->alarms().empty());
+  EXPECT_EQ(member.Ask(TestMember::Put("c", 40'000)), "ok");
+}
+
 TEST(GroupBackendTest, RequestsThatPassTheQuotaTogetherAreAnsweredAndRaiseTheAlarm) {
   TestMember member;
   std::vector<std::shared_ptr<std::string>> said;
