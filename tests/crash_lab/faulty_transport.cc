@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "fleet/router.h"
 
 namespace quorate::crash_lab {
 namespace {
@@ -176,6 +177,10 @@ void FaultyTransport::OnLinkDown(ReplicaId id, LinkId) {
 
 void FaultyTransport::OnFrame(ReplicaId id, LinkId, Bytes frame) {
   Peer& peer = peers_[id];
+  if (frame.view() == fleet::Router::BusyNotice()) {  // written straight to the socket, so it has no kind
+    if (peer.link) listener_->OnFrame(id, peer.link, std::move(frame));
+    return;
+  }
   Reader r(frame.view());
   const std::uint8_t kind = r.Get8();
   if (kind == kData) {
