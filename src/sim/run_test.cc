@@ -167,12 +167,15 @@ TEST(SeededBugs, EachIsCaughtAtItsPinnedSeedAndTheSeedIsGoodWithoutIt) {
     RunOptions options = Pinned(pinned);
     options.bug = pinned.name;
     const Report report = RunSeedApart(options);
-    ASSERT_FALSE(report.ok()) << pinned.name << " is not caught at seed " << pinned.seed
-                              << ": a change of what runs moves the seeds; tools/find_bug_seeds.sh finds new ones";
+    caught.insert(pinned.name);
+    if (report.ok()) {
+      ADD_FAILURE() << pinned.name << " is not caught at seed " << pinned.seed
+                    << ": a change of what runs moves the seeds; tools/find_bug_seeds.sh finds new ones";
+      continue;
+    }
     const std::string& checker = report.violations[0].checker;
     EXPECT_EQ(std::count(bug->checkers.begin(), bug->checkers.end(), checker), 1)
         << pinned.name << " is caught by " << checker;
-    caught.insert(pinned.name);
   }
   // The others make a test of their folder fail (tests/sim/bug_tests.txt, run by ctest as bug.NAME).
   std::ifstream by_tests(kPinned + "bug_tests.txt");
