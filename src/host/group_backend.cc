@@ -151,7 +151,10 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
   if (cost != 0 && OverQuota(cost)) {
     if (!std::holds_alternative<coord::WriteZnodes>(command.body) &&
         !std::holds_alternative<coord::PreparePart>(command.body)) {
-      return RaiseNoSpace([done = std::move(done)] { done(coord::errors::NoSpace()); });
+      auto refuse = [done = std::move(done)] { done(coord::errors::NoSpace()); };
+      // Compacted history counts until it has been removed. An alarm raised meanwhile would outlast its cause.
+      const bool shrinking = machine_.stats().keyspace.compaction_backlog != 0;
+      return shrinking ? executor_.Post(std::move(refuse)) : RaiseNoSpace(std::move(refuse));
     }
     RaiseNoSpace([] {});  // the alarm refuses it in its session's turn, and unless it is a repeat
   }
@@ -177,9 +180,7 @@ bool GroupBackend::OverQuota(std::uint64_t cost) const {
 void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   const coord::Alarm alarm{self_.id, coord::AlarmType::kNoSpace};
   const std::vector<coord::Alarm> active = machine_.alarms();
-  // Compacted history counts until it has been removed. An alarm raised meanwhile would stay after there is room again.
-  const bool shrinking = machine_.stats().keyspace.compaction_backlog != 0;
-  if (raising_ || shrinking || std::find(active.begin(), active.end(), alarm) != active.end()) {
+  if (raising_ || std::find(active.begin(), active.end(), alarm) != active.end()) {
     return executor_.Post(std::move(done));
   }
   QUORATE_PROBE(host_quota_met);

@@ -37,16 +37,29 @@ TEST(GroupBackendTest, TheAlarmIsRaisedWheneverTheQuotaIsMet) {
   }
 }
 
-TEST(GroupBackendTest, WriteBeforeCompactedHistoryIsRemovedRaisesNoAlarm) {
-  TestMember member;
+// Leaves 80,000 bytes of compacted history, which the member removes as soon as its executor runs.
+void CompactWithoutRemoving(TestMember& member) {
   for (const char* key : {"a", "b"}) EXPECT_EQ(member.Ask(TestMember::Put(key, 40'000)), "ok");
   EXPECT_EQ(member.Ask(coord::DeleteRangeRequest{"a", "z", false}), "ok");
   member.group.Execute(coord::EncodeCommand({{}, coord::CompactRequest{member.machine->revision()}}));
   ASSERT_NE(member.machine->stats().keyspace.compaction_backlog, 0u);
+}
 
+TEST(GroupBackendTest, PutBeforeCompactedHistoryIsRemovedIsRefusedWithoutAnAlarm) {
+  TestMember member;
+  CompactWithoutRemoving(member);
   EXPECT_EQ(member.Ask(TestMember::Put("c", 40'000)), kNoSpace);
   EXPECT_TRUE(member.machine->alarms().empty());
   EXPECT_EQ(member.Ask(TestMember::Put("c", 40'000)), "ok");
+}
+
+// Only the alarm can refuse a znode write, because the write must keep its place in its session's order.
+TEST(GroupBackendTest, ZnodeWriteBeforeCompactedHistoryIsRemovedRaisesTheAlarm) {
+  TestMember member;
+  CompactWithoutRemoving(member);
+  const coord::ZnodeOp create{.type = coord::ZnodeOp::Type::kCreate, .path = "/big", .data = std::string(40'000, 'v')};
+  member.Ask(coord::WriteZnodes{{create}});
+  EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
 TEST(GroupBackendTest, RequestsThatPassTheQuotaTogetherAreAnsweredAndRaiseTheAlarm) {
