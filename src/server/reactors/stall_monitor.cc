@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint64_t kWorkingShareOfInterval = 50;
 // The probe takes three turns of the loop, like a heartbeat: its timer fires, the core runs, and the socket is written.
 constexpr int kProbeTurns = 3;
+constexpr std::uint64_t kReportedStallMaxNs = 10'000'000'000;
 
 void PostProbe(env::Executor* executor, std::shared_ptr<std::atomic<bool>> waits, int turns) {
   if (turns == 0) return waits->store(false);
@@ -40,18 +41,21 @@ void StallMonitor::Start() {
 
 void StallMonitor::Poll() {
   bool stalled = false;
+  bool report = false;
   for (Watched& one : watched_) {
     const std::uint64_t before_ns = std::exchange(one.cpu_ns, one.loop.cpu_ns());
     if (one.cpu_ns - before_ns < interval_ns_ / kWorkingShareOfInterval) continue;
     if (one.probe_waits->exchange(true)) {
       stalled = true;
+      one.stalled_ns += interval_ns_;
+      report |= one.stalled_ns <= kReportedStallMaxNs;
     } else {
+      one.stalled_ns = 0;
       PostProbe(one.loop.executor, one.probe_waits, kProbeTurns);
     }
   }
-  if (!stalled) return;
-  stalled_ns_ += interval_ns_;
-  on_stall_();
+  if (stalled) stalled_ns_ += interval_ns_;
+  if (report) on_stall_();
 }
 
 }  // namespace quorate::server

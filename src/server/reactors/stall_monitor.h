@@ -5,6 +5,7 @@
 // busy notice for each stalled interval, and they postpone their elections (replica/busy_peers.h).
 //
 // A loop that uses no CPU time is not stalled in this sense, so a frozen process or a hanging disk causes no notice.
+// The notices end when one stall has lasted 10 s, so that the peers stop routing requests to a node in an endless loop.
 #pragma once
 
 #include <atomic>
@@ -40,6 +41,7 @@ class StallMonitor {
     Loop loop;
     std::uint64_t cpu_ns;
     std::shared_ptr<std::atomic<bool>> probe_waits;
+    std::uint64_t stalled_ns = 0;  // since the waiting probe was posted
   };
 
   std::vector<Watched> watched_;

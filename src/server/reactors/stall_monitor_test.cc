@@ -46,5 +46,14 @@ TEST_F(StallMonitorTest, ALoopInALongStepIsStalledOnlyWhileItUsesTheCpu) {
   EXPECT_EQ(monitor_.stalled_ns(), 2 * kIntervalNs);
 }
 
+TEST_F(StallMonitorTest, AnEndlessStepIsReportedForTenSeconds) {
+  for (int step = 0; step < 2; ++step) {
+    int notices = 0;
+    for (int interval = 0; interval < 1000; ++interval) notices += PassInterval(kIntervalNs) ? 1 : 0;
+    EXPECT_EQ(notices * kIntervalNs, 10'000'000'000u);
+    loop_.RunDue();
+  }
+}
+
 }  // namespace
 }  // namespace quorate::server
