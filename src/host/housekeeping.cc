@@ -13,6 +13,7 @@ namespace {
 constexpr std::uint64_t kTickNs = 100'000'000;
 constexpr std::uint64_t kDozeNs = 60'000'000'000;
 constexpr std::uint64_t kBetweenNs = 500'000;  // from one due command to the next: as long as its work takes, about
+constexpr std::uint64_t kPostponeMaxNs = 30'000'000'000;
 
 }  // namespace
 
@@ -52,8 +53,11 @@ void Housekeeping::OnWake() {
 void Housekeeping::ScheduleTick() {
   dozing_ = of_a_space_ && backend_.asleep() && !(backend_.Leads() && backend_.machine().HasChores());
   const std::uint64_t every_ns = dozing_ ? kDozeNs : kTickNs;
-  const std::uint64_t into_ns = (clock_.MonotonicNs() + phase_ns_ + kBetweenNs) % kTickNs;
-  timer_ = executor_.After(every_ns + kBetweenNs - into_ns, [this] { Tick(); });
+  const std::uint64_t now_ns = clock_.MonotonicNs();
+  const std::uint64_t into_ns = (now_ns + phase_ns_ + kBetweenNs) % kTickNs;
+  const std::uint64_t delay_ns = every_ns + kBetweenNs - into_ns;
+  tick_due_ns_ = now_ns + delay_ns;
+  timer_ = executor_.After(delay_ns, [this] { Tick(); });
 }
 
 void Housekeeping::Tick() {
@@ -72,13 +76,24 @@ void Housekeeping::ObserveMembers() {
   grace_->Observe(backend_.group(), backend_.Linked(), clock_.MonotonicNs());
 }
 
+// A leader stays in office through a long step of its event loop, but logs no renewal meanwhile. So nothing expires for
+// as long again as the step took. The bound lets expiry go on when one long step follows another.
+bool Housekeeping::WaitsAfterStall(std::uint64_t now_ns) {
+  if (now_ns > tick_due_ns_ + election_ns_) {
+    if (wait_until_ns_ == 0) stalled_since_ns_ = tick_due_ns_;
+    wait_until_ns_ = std::max(wait_until_ns_, now_ns + (now_ns - tick_due_ns_));
+  }
+  if (now_ns >= std::min(wait_until_ns_, stalled_since_ns_ + kPostponeMaxNs)) wait_until_ns_ = 0;
+  return wait_until_ns_ != 0;
+}
+
 // One round at a time: a leader that cannot get its commands decided must not pile up more of the same. What was
 // decided may have been a part only, as of many leases that end at once: the next follows soon, not with the next tick.
 void Housekeeping::ProposeDue() {
-  if (due_in_flight_ > 0) return;
   const std::uint64_t now_ns = clock_.MonotonicNs();
+  if (WaitsAfterStall(now_ns) || due_in_flight_ > 0) return;
   std::vector<coord::Command> due = backend_.machine().Due(now_ns);
-  if (grace_ != nullptr) grace_->Adjust(backend_.machine().znodes(), now_ns, &due);
+  if (grace_ != nullptr) grace_->Adjust(backend_.group(), backend_.machine().znodes(), now_ns, &due);
   for (coord::Command& command : due) {
     ++due_in_flight_;
     backend_.Propose({}, std::move(command),

@@ -35,6 +35,7 @@ class Housekeeping {
   void ScheduleTick();
   void Tick();
   void ObserveMembers();
+  bool WaitsAfterStall(std::uint64_t now_ns);
   void ProposeDue();
   void Publish();
   void PumpWatches();
@@ -51,7 +52,10 @@ class Housekeeping {
   const env::Clock& clock_;
   std::unique_ptr<SessionGrace> grace_;  // null unless this member leads a group with ZooKeeper sessions
   env::TimerId timer_ = 0;
-  bool dozing_ = false;  // the timer is the long one
+  std::uint64_t tick_due_ns_ = 0;
+  std::uint64_t stalled_since_ns_ = 0;
+  std::uint64_t wait_until_ns_ = 0;  // Due commands are postponed until then after a stall; 0 if they are not.
+  bool dozing_ = false;              // the timer is the long one
   bool publishing_ = false;
   bool pump_posted_ = false;
   bool delivering_ = false;  // the last step left more to do

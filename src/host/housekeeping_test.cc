@@ -56,6 +56,32 @@ TEST(HousekeepingTest, LeasesEndAlsoAfterALeaderWhoCouldDecideNothing) {
   EXPECT_GT(kept.chores, 100);
 }
 
+// Lets time pass as in one long step of the event loop: the next tick is late.
+void Stall(TestMember& member, std::uint64_t ns) {
+  member.clock.now_ns += ns;
+  member.Pass(kSecond / 10);
+}
+
+TEST(HousekeepingTest, RenewalThatWaitedForAStalledLeaderSavesItsLease) {
+  TestMember member;
+  const Kept kept(member);
+  for (const std::int64_t id : {1, 2}) EXPECT_EQ(member.Ask(coord::LeaseGrantRequest{id, 4}), "ok");
+  member.Pass(kSecond);
+  Stall(member, 4 * kSecond);
+  member.Pass(2 * kSecond);
+  member.Begin(coord::LeaseRenewRequest{1});
+  member.Pass(3 * kSecond);
+  EXPECT_EQ(member.machine->Leases(), std::vector<std::int64_t>{1});
+}
+
+TEST(HousekeepingTest, LeasesExpireOnALeaderThatStallsAgainAndAgain) {
+  TestMember member;
+  const Kept kept(member);
+  EXPECT_EQ(member.Ask(coord::LeaseGrantRequest{1, 4}), "ok");
+  for (int stalls = 0; stalls < 20; ++stalls) Stall(member, 2 * kSecond);
+  EXPECT_TRUE(member.machine->Leases().empty());
+}
+
 TEST(HousekeepingTest, TheClusterLearnsWhereThisMemberIsReachedAndLearnsItAnew) {
   TestMember member;
   const Kept kept(member);

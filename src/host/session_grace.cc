@@ -33,33 +33,45 @@ void SessionGrace::Observe(const replica::Group& group, const std::set<ReplicaId
   if (!before.empty()) lost_ns_ = now_ns;  // A member was removed.
 }
 
-void SessionGrace::Adjust(const coord::ZnodeFeed& znodes, std::uint64_t now_ns, std::vector<coord::Command>* due) {
-  if (!lost_ns_) return;
-  // A command that becomes empty is still proposed, because the next batch of expiries follows its outcome.
+void SessionGrace::Adjust(const replica::Group& group, const coord::ZnodeFeed& znodes, std::uint64_t now_ns,
+                          std::vector<coord::Command>* due) {
+  if (contacts_.empty() && !lost_ns_) return;  // This is the only member.
+  const auto hold_back = [&](std::int64_t id) {
+    const std::optional<std::uint64_t> timeout_ms = znodes.TimeoutMs(SessionId(static_cast<std::uint64_t>(id)));
+    if (!timeout_ms) return false;
+    if (held_back_.insert(id).second) unconfirmed_.push_back({id, *timeout_ms * kGraceNsPerMs, group.decided().Next()});
+    return true;
+  };
+  // A command that becomes empty is still proposed. It is the entry that the members must acknowledge, and the next
+  // batch of expiries follows its outcome.
   for (coord::Command& command : *due) {
-    auto* expire = std::get_if<coord::ExpireRequest>(&command.body);
-    if (expire != nullptr) std::erase_if(expire->leases, [&](std::int64_t id) { return Postpone(znodes, id, now_ns); });
+    if (auto* expire = std::get_if<coord::ExpireRequest>(&command.body)) std::erase_if(expire->leases, hold_back);
   }
+  FixPostponements(group);
   coord::ExpireRequest over;  // Apply skips the sessions that were renewed in the meantime.
   while (!postponed_until_.empty() && postponed_until_.begin()->first <= now_ns &&
          over.leases.size() < coord::Expiry::kLeasesMax) {
     over.leases.push_back(postponed_until_.extract(postponed_until_.begin()).value().second);
-    postponed_.erase(over.leases.back());
+    held_back_.erase(over.leases.back());
   }
   if (!over.leases.empty()) due->push_back({{}, std::move(over)});
 }
 
-bool SessionGrace::Postpone(const coord::ZnodeFeed& znodes, std::int64_t id, std::uint64_t now_ns) {
-  if (postponed_.contains(id)) return true;
-  const std::optional<std::uint64_t> timeout_ms = znodes.TimeoutMs(SessionId(static_cast<std::uint64_t>(id)));
-  if (!timeout_ms) return false;
-  const std::uint64_t timeout_ns = *timeout_ms * kGraceNsPerMs;
-  // A client pings within a third of the timeout, and the member gives it up when the renewal takes another third.
-  const std::uint64_t until_ns = lost_ns_.value_or(0) + std::min(cut_off_serves_ns_, timeout_ns * 2 / 3) + timeout_ns;
-  if (until_ns <= now_ns) return false;
-  postponed_.insert(id);
-  postponed_until_.emplace(until_ns, id);
-  return true;
+void SessionGrace::FixPostponements(const replica::Group& group) {
+  if (unconfirmed_.empty()) return;
+  LogIndex acknowledged = unconfirmed_.back().entry;
+  for (const auto& [id, progress] : group.progress()) {
+    const auto contact = contacts_.find(id);
+    if (contact != contacts_.end() && contact->second.acknowledges) {
+      acknowledged = std::min(acknowledged, progress.match);
+    }
+  }
+  for (; !unconfirmed_.empty() && unconfirmed_.front().entry <= acknowledged; unconfirmed_.pop_front()) {
+    const std::uint64_t timeout_ns = unconfirmed_.front().timeout_ns;
+    // A client pings within a third of the timeout, and the member gives it up when the renewal takes another third.
+    const std::uint64_t served_ns = std::min(cut_off_serves_ns_, timeout_ns * 2 / 3);
+    postponed_until_.emplace(lost_ns_ ? *lost_ns_ + served_ns + timeout_ns : 0, unconfirmed_.front().session);
+  }
 }
 
 }  // namespace quorate::host

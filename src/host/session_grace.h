@@ -5,13 +5,16 @@
 // member. The member may also be alive and cut off, and go on answering until it notices that. So no ZooKeeper session
 // expires until that time and one timeout have passed since the leader noticed the loss.
 //
-// A session's postponement is fixed when the session first falls due, so a member that fails again and again cannot
-// keep it alive. A new leader renews all sessions (coord::ZnodeChores), and counts every absent member as just lost.
+// A member that falls silent is noticed only when it misses an entry. So a session that falls due first waits until
+// every member has acknowledged a further entry or counts as lost. Its postponement is fixed at that moment, so a
+// member that fails again and again cannot keep it alive. A new leader renews all sessions (coord::ZnodeChores), and
+// counts every absent member as just lost.
 //
 // Owned by Housekeeping. Thread rule: the group's executor thread. Times are of the monotonic clock.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -33,12 +36,18 @@ class SessionGrace {
   void Observe(const replica::Group& group, const std::set<ReplicaId>& linked, std::uint64_t now_ns);
   // Removes the sessions that must live on from the expiry commands in `due`, and adds a command for the sessions whose
   // postponement is over.
-  void Adjust(const coord::ZnodeFeed& znodes, std::uint64_t now_ns, std::vector<coord::Command>* due);
+  void Adjust(const replica::Group& group, const coord::ZnodeFeed& znodes, std::uint64_t now_ns,
+              std::vector<coord::Command>* due);
 
  private:
-  // Returns false if session `id` may expire now.
-  bool Postpone(const coord::ZnodeFeed& znodes, std::int64_t id, std::uint64_t now_ns);
+  // Decides the time of expiry for each unconfirmed session whose entry all members in contact have acknowledged.
+  void FixPostponements(const replica::Group& group);
 
+  struct Unconfirmed {
+    std::int64_t session;
+    std::uint64_t timeout_ns;
+    LogIndex entry;  // the first entry that was not committed when the session fell due
+  };
   struct Contact {
     bool linked = true;
     bool acknowledges = true;
@@ -48,7 +57,8 @@ class SessionGrace {
   std::map<ReplicaId, Contact> contacts_;
   std::vector<LogIndex> recent_commits_;  // at the last few ticks, oldest first
   std::optional<std::uint64_t> lost_ns_;  // when the last loss was noticed
-  std::set<std::int64_t> postponed_;
+  std::set<std::int64_t> held_back_;      // the sessions in unconfirmed_ and postponed_until_
+  std::deque<Unconfirmed> unconfirmed_;   // oldest first
   std::set<std::pair<std::uint64_t, std::int64_t>> postponed_until_;
 };
 

@@ -12,7 +12,8 @@ constexpr ReplicaId kLostMember(3);
 // A leader with a ZooKeeper session and a lease. Both have a timeout of 10 s, and nobody renews them.
 struct LeaderWithSessions : TestMember {
   LeaderWithSessions() {
-    group.peers = {{ReplicaId(2), {}}, {kLostMember, {}}};
+    group.peers[ReplicaId(2)].match = LogIndex(99);
+    group.peers[kLostMember].match = LogIndex(5);
     Begin(coord::OpenZnodeSession{kGracedSession, 10'000, "password"});
     Begin(coord::LeaseGrantRequest{1, 10});
   }
@@ -32,7 +33,7 @@ TEST(SessionGraceTest, AfterALossSessionsOutliveTheMembersLastAnswersAndLeasesEn
     LeaderWithSessions leader;
     leader.Pass(4 * kSecond);
     if (silent) {
-      leader.group.peers[ReplicaId(2)].match = leader.group.now.commit = LogIndex(9);
+      leader.group.now.commit = LogIndex(9);
     } else {
       leader.linked.erase(kLostMember);
     }
@@ -42,6 +43,18 @@ TEST(SessionGraceTest, AfterALossSessionsOutliveTheMembersLastAnswersAndLeasesEn
     leader.Pass(kSecond);
     EXPECT_FALSE(leader.SessionLives());
   }
+}
+
+TEST(SessionGraceTest, AMemberThatFellSilentInAnIdleGroupIsNoticedBeforeASessionEnds) {
+  LeaderWithSessions leader;
+  leader.group.now.commit = LogIndex(5);
+  leader.Pass(10 * kSecond + kSecond / 5);
+  EXPECT_TRUE(leader.SessionLives());
+  leader.group.now.commit = LogIndex(6);  // The entry that the silent member does not acknowledge.
+  leader.Pass(12 * kSecond + kSecond * 7 / 10);
+  EXPECT_TRUE(leader.SessionLives());
+  leader.Pass(kSecond);
+  EXPECT_FALSE(leader.SessionLives());
 }
 
 TEST(SessionGraceTest, AMemberThatFailsAgainAndAgainCannotKeepASessionAlive) {

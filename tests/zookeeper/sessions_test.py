@@ -4,6 +4,7 @@
 A clock appears only in lower bounds, which a slow machine cannot break.
 """
 import contextlib
+import signal
 import time
 
 import wire as zk
@@ -150,6 +151,22 @@ def a_session_does_not_end_early_when_its_member_dies_right_after_an_answer():
         follower.kill()
         wait_gone(watcher, "/mine")
         assert time.monotonic() - client.renewed >= 1.5, "it ended early"
+
+
+def a_short_session_does_not_end_early_when_its_member_falls_silent():
+    with ensemble(3, SETTINGS) as servers:
+        leader, follower, _ = servers.leader_first()
+        watcher, client = leader.connect(), short_lived(follower, "/mine", 800)
+        with contextlib.suppress(zk.Closed):  # if the machine stalled for the whole timeout
+            for pause in (0.2, 0.08):  # The renewal for the second ping is deferred, and is never logged.
+                time.sleep(pause)
+                sent = time.monotonic()
+                client.ok(zk.ping())
+                client.renewed = sent
+        follower.process.send_signal(signal.SIGSTOP)
+        wait_gone(watcher, "/mine")
+        assert time.monotonic() - client.renewed >= 0.8, "it ended early"
+        follower.kill()
 
 
 def pipelines_are_answered_in_order():
@@ -449,6 +466,7 @@ if __name__ == "__main__":
          reads_and_pings_through_followers_keep_a_session_alive,
          a_session_does_not_end_before_its_time_out_under_the_same_leader_or_the_next,
          a_session_does_not_end_early_when_its_member_dies_right_after_an_answer,
+         a_short_session_does_not_end_early_when_its_member_falls_silent,
          pipelines_are_answered_in_order,
          an_event_comes_before_any_answer_that_shows_its_effect,
          an_unknown_outcome_closes_the_connection,
