@@ -53,6 +53,14 @@ def an_unreachable_and_an_unknown_database_are_findings():
         assert (member.metric("quorate_transactions_database_problems"), member.metric(FAILING)) == (2, 0)
 
 
+def an_abandoned_transaction_is_a_finding_where_no_recovery_runs():
+    with Cluster(1) as cluster:
+        member = cluster.members[0]
+        urllib.request.urlopen(f"http://{member.etcd}/v3/dtx/begin", b'{"databases": ["orders"], "limit_ms": 1000}').close()
+        wait_for("a finding", lambda: doctor_warns(member, "database orders: no recovery is running"))
+        assert member.metric("quorate_transactions_database_problems") == 1
+
+
 def drivers_that_are_missing_or_exit_are_a_finding():
     with Cluster(1, start=False) as cluster, unittest.mock.patch.dict(os.environ, PATH=str(cluster.directory)):
         cluster.members[0].binary = shutil.copy(QUORATE, cluster.directory)
@@ -69,4 +77,5 @@ if __name__ == "__main__":
     if not pathlib.Path(QUORATE).with_name("quorate-drivers").exists():
         print("skipped: there is no quorate-drivers")
         sys.exit(77)
-    run([one_that_dies_is_started_again, an_unreachable_and_an_unknown_database_are_findings, drivers_that_are_missing_or_exit_are_a_finding])
+    run([one_that_dies_is_started_again, an_unreachable_and_an_unknown_database_are_findings,
+         an_abandoned_transaction_is_a_finding_where_no_recovery_runs, drivers_that_are_missing_or_exit_are_a_finding])

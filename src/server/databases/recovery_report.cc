@@ -3,22 +3,56 @@
 #include <string>
 
 #include "dtx/host.h"
+#include "txn/ledger.h"
 
 namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // another member takes over well within this time
 
+// `done` is not called if the read fails.
+void ReadLedgerKeys(coord::Machine& machine, const txn::KeyRange& range, std::int64_t limit,
+                    std::function<void(const std::vector<txn::StoredValue>&)> done) {
+  machine.ReadRange(coord::ServerIdentity(), {.key = range.first, .end = range.end, .limit = limit},
+                    [done = std::move(done)](const Result<coord::RangeResponse>& read) {
+                      if (!read.ok()) return;
+                      std::vector<txn::StoredValue> found;
+                      found.reserve(read->kvs.size());
+                      for (const auto& kv : read->kvs) {
+                        found.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
+                      }
+                      done(found);
+                    });
+}
+
+// Stands in for the report while no recovery runs: nobody will end the branches of an open transaction past its limit.
+std::string ReportAbandoned(const std::vector<txn::Entry>& attempts) {
+  if (attempts.empty()) return {};
+  const txn::Entry& last = attempts.back();
+  if (last.outcome != txn::Outcome::kOpen || dtx::WallMs() <= last.limit_ms) return {};
+  txn::Report report;
+  for (const std::string& database : last.databases) {
+    report.databases.push_back(
+        {.name = database, .trouble = "no recovery is running, and transaction " + last.id + " is past its limit"});
+  }
+  return txn::EncodeReport(report);
+}
+
 }  // namespace
 
 RecoveryReport::Read RecoveryReport::From(coord::Machine& machine) {
-  return [&machine](std::function<void(std::string_view)> done) {
-    coord::RangeRequest request;
-    request.key = txn::kReportKey;
-    machine.ReadRange(coord::ServerIdentity(), request,
-                      [done = std::move(done)](const Result<coord::RangeResponse>& read) {
-                        if (read.ok()) done(read->kvs.empty() ? std::string_view() : read->kvs[0].value.view());
-                      });
+  using Found = std::vector<txn::StoredValue>;
+  return [&machine](const std::function<void(std::string_view)>& done) {
+    ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1, [&machine, done](const Found& report) {
+      if (!report.empty()) return done(report[0].value);
+      // Generated ids begin with their time, so the first open transaction is the oldest.
+      ReadLedgerKeys(machine, txn::OpenEntries({}), 1, [&machine, done](const Found& first) {
+        const auto open = txn::ParseOpen(first);
+        if (open.empty()) return done({});
+        ReadLedgerKeys(machine, txn::EntriesOf(open[0].first), 0,
+                       [done](const Found& found) { done(ReportAbandoned(txn::ParseEntries(found))); });
+      });
+    });
   };
 }
 

@@ -22,7 +22,7 @@ class RecoveryReport {
   // Reads the report's key: `done` gets its value, empty if there is none, now or later or, where it fails, never.
   using Read = std::function<void(std::function<void(std::string_view value)> done)>;
   explicit RecoveryReport(Read read) : read_(std::move(read)) {}
-  // As the state of this member has it.
+  // Reads this member's state. If no recovery runs, the report names the databases of an abandoned transaction.
   static Read From(coord::Machine& machine);
 
   // Declares that this process runs quorate-drivers. `drivers_problem` returns why that program is not running.
