@@ -130,14 +130,15 @@ def a_diverged_replica_of_a_space_is_quarantined_and_its_node_forwards_clients()
         wait_for("the finding to go with the replica", lambda: not doctor(fleet))
 
 
-def a_diverged_replica_that_fails_its_own_checksums_is_rebuilt():
+def check_rebuild_of_a_diverged_and_damaged_replica(space):
     def write(fleet, value):
         for key in ("a", "key", "z"):
-            fleet.put("shop", key, value + random.Random(1).randbytes(100_000).hex())
+            fleet.put(space, key, value + random.Random(1).randbytes(100_000).hex())
 
     with Fleet(3) as fleet:
-        fleet.create("shop")
-        victim = diverge(fleet, "shop", write)
+        if space:
+            fleet.create(space)
+        victim = diverge(fleet, space, write)
         table = max(victim.data_dir.glob("keyspace/db/*.sst"), key=lambda file: file.stat().st_size)
         data = bytearray(table.read_bytes())
         data[len(data) // 2] ^= 1  # A start does not read large values.
@@ -146,8 +147,14 @@ def a_diverged_replica_that_fails_its_own_checksums_is_rebuilt():
         assert victim.process.wait(PATIENCE_SECONDS) != 0 and "the keyspace is damaged" in victim.log_text()
         start(fleet, [victim])
         wait_for("all to agree", lambda: [member.status()["state"] for member in fleet.members] == ["agrees"] * 3)
-        fleet.wait_serving("shop", on=["n1", "n2", "n3"])
-        assert fleet.get("shop", "key", at=victim).startswith("right") and (victim.data_dir / "keyspace.damaged-1/db").exists()
+        if space:
+            fleet.wait_serving(space, on=["n1", "n2", "n3"])
+        assert fleet.get(space, "key", at=victim).startswith("right") and (victim.data_dir / "keyspace.damaged-1/db").exists()
+
+
+def a_diverged_replica_that_fails_its_own_checksums_is_rebuilt():
+    for space in ("shop", None):
+        check_rebuild_of_a_diverged_and_damaged_replica(space)
 
 
 def without_a_majority_a_difference_is_only_reported():

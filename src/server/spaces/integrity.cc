@@ -32,6 +32,7 @@ void IntegrityGuard::RestoreQuarantines() {
   const auto restore = [this](GroupId group) {
     if (std::optional<std::string> why = keyspace_.WhyDiverged(group, ReplicaOf(group))) {
       Quarantine(group, *std::move(why));
+      VerifyReplica(group);
     }
   };
   restore(coord::kFleetGroup);
@@ -45,7 +46,13 @@ void IntegrityGuard::OnOutvoted(GroupId group, const fleet::HashComparison& comp
   Quarantine(group, why);
   if (group == coord::kFleetGroup) return restart_(marked);
   if (!marked.ok()) LogError("the quarantine will not outlast a restart: " + marked.message());
-  VerifyRows(fleet_.copies().Find(group)->host().machine().OpenSnapshot(), 0, {});
+  VerifyReplica(group);
+}
+
+// A start does not read large values, so only a full scan shows whether the replica fails its own checksums.
+void IntegrityGuard::VerifyReplica(GroupId group) {
+  auto& host = group == coord::kFleetGroup ? site_.first_group : fleet_.copies().Find(group)->host();
+  VerifyRows(host.machine().OpenSnapshot(), 0, {});
 }
 
 void IntegrityGuard::Quarantine(GroupId group, std::string why) {

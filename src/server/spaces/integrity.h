@@ -37,6 +37,7 @@ class IntegrityGuard {
  private:
   void OnOutvoted(GroupId group, const fleet::HashComparison& comparison);
   void Quarantine(GroupId group, std::string why);
+  void VerifyReplica(GroupId group);
   bool IsQuarantined(GroupId group) const;
   ReplicaId ReplicaOf(GroupId group) const;
   std::string SpaceName(GroupId group) const;
