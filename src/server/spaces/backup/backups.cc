@@ -163,7 +163,8 @@ class FleetBackups final : public Backups {
       const bool lapsed = opened.code() == StatusCode::kAborted;
       if (!lapsed || closed_ms >= kLongGateMs) return done(opened);
       // This cluster needs more time to pin its spaces.
-      PinTogether(parts, std::max(wait_until_ns, site_.now_ns() + closed_ms * kNsPerMs), 3 * closed_ms, done);
+      PinTogether(parts, std::max(wait_until_ns, site_.now_ns() + closed_ms * kNsPerMs),
+                  std::min(3 * closed_ms, kLongGateMs), done);
     };
     const std::uint64_t wait_ms = (std::max(wait_until_ns, site_.now_ns()) - site_.now_ns()) / kNsPerMs;
     transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<fleet::Gate>& gate) {
