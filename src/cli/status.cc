@@ -35,6 +35,14 @@ struct Report {
   std::vector<server::health::Vitals> vitals;  // Its own first, then those of its peers. Empty if it gives none.
 };
 
+// A member that refuses the caller's credentials, or their absence, has answered.
+std::string FailureWord(const Report& report) {
+  const StatusCode code = report.failure.code();
+  const bool refused = code == StatusCode::kUnauthenticated || code == StatusCode::kPermissionDenied ||
+                       code == StatusCode::kInvalidArgument;
+  return report.client != nullptr && refused ? "refusing the request" : "unreachable";
+}
+
 // /version says it beside what etcd has there.
 std::string AskBuild(const client::Endpoint& endpoint) {
   const std::string answer = HttpGet(endpoint, "/version").value_or("");
@@ -155,7 +163,8 @@ std::string_view StateVerdict(const Report& report) {
   if (integrity.quarantined > 0) return "quarantined";
   if (integrity.differing > 0) return "differs";
   if (report.vitals.front().seats.size() == 1) return "alone";
-  return integrity.agreed_index > 0 ? "agrees" : "unknown";
+  const bool in_contact = report.status.leader() != 0;  // Otherwise the last comparison may be old.
+  return in_contact && integrity.agreed_index > 0 ? "agrees" : "unknown";
 }
 
 void PrintJson(const Report& report, const std::map<std::uint64_t, std::string>& names) {
@@ -258,15 +267,15 @@ int RunStatus(const ConnectionArguments& arguments) {
     } else if (report.failure.ok()) {
       table.Add(Row(report, names));
     } else {
-      table.Add({report.endpoint.ToString(), "unreachable"});
+      table.Add({report.endpoint.ToString(), FailureWord(report)});
     }
   }
   if (!arguments.json) std::fputs(table.Text().c_str(), stdout);
   std::fflush(stdout);
   for (const Report& report : reports) {
     if (!report.failure.ok()) {
-      std::fprintf(stderr, "quorate status: %s is unreachable: %s\n", report.endpoint.ToString().c_str(),
-                   report.failure.message().c_str());
+      std::fprintf(stderr, "quorate status: %s is %s: %s\n", report.endpoint.ToString().c_str(),
+                   FailureWord(report).c_str(), report.failure.message().c_str());
     }
     for (const std::string& error : report.status.errors()) {
       std::fprintf(stderr, "quorate status: %s says: %s\n", report.endpoint.ToString().c_str(), error.c_str());

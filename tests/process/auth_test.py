@@ -159,6 +159,7 @@ def the_command_line_knows_users_and_roles():
         assert quorate("auth", "enable") == "Authentication Enabled\n", "root gets its role by the way"
         assert "Authentication Status: true" in quorate("auth", "status")
         assert "user name is empty" in quorate("kv", "get", "a/1", status=1)
+        assert "refusing the request" in quorate("status", user="ann:wrong", status=1)
         quorate("kv", "put", "a/1", "1", user="ann:annpw")
         assert "permission denied" in quorate("kv", "put", "b", "1", user="ann:annpw", status=1)
         assert "invalid user ID or password" in quorate("kv", "put", "b", "1", user="ann:wrong", status=1)
