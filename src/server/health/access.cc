@@ -77,6 +77,15 @@ Grant GrantOfConsul(const Port& port, const SpaceAccess& space) {
   return {can, 0, kConsulData | kConsulTokens, fix};
 }
 
+Grant GrantOfDns(const Port& port) {
+  if (port.protection == Port::kAclDeny)
+    return {"anyone can look up the services and nodes that the DNS token may read"};
+  return {"anyone can look up all services and nodes",
+          0,
+          kConsulData,
+          {"Start the members with --consul acl.enabled=true,acl.default_policy=deny"}};
+}
+
 Grant GrantOfPeerPort(const Port& port) {
   // Certificates between members do not show that the operator wants to keep clients out, so they cause no warning.
   if (port.protection == Port::kCertificate) return {"a member's certificate is required"};
@@ -103,7 +112,7 @@ std::optional<Grant> GrantOf(const Port& port, const SpaceAccess& space, bool an
   if (protocol == Port::kEtcd || protocol == Port::kAdmin) return GrantOfEtcdApi(space, anyone_is_root);
   if (protocol == Port::kZooKeeper) return GrantOfZooKeeper(port, space);
   if (protocol == Port::kConsul) return GrantOfConsul(port, space);
-  if (protocol == Port::kDns) return Grant{"anyone can look up the services and nodes that the DNS token may read"};
+  if (protocol == Port::kDns) return GrantOfDns(port);
   if (protocol != Port::kAdminServer) return std::nullopt;
   return Grant{"anyone can list clients, and the paths of ephemeral and watched znodes",
                0,

@@ -32,6 +32,14 @@ TEST(AccessCheckTest, OneMemberWithoutClientCertificatesIsAWarning) {
   EXPECT_EQ(SeverityOfAccess(secured, ReportOfDefault({{Listens::kEtcd, Listens::kSocketFile}})), Severity::kNote);
 }
 
+TEST(AccessCheckTest, DnsExposesAProtectedCatalogueUnlessAclsDeny) {
+  const auto severity = [](const char* dns) {
+    return SeverityOfAccess(ReportOfDefault({{Listens::kConsul, Listens::kCertificate}, {Listens::kDns, dns}}));
+  };
+  EXPECT_EQ(severity(Listens::kOpen), Severity::kWarning);
+  EXPECT_EQ(severity(Listens::kAclDeny), Severity::kNote);
+}
+
 TEST(AccessCheckTest, PortBoundToDefaultExposesASpaceWithUsersWhileDefaultHasNone) {
   AccessReport report;
   report.Add({true, false, false, {{Listens::kEtcd, Listens::kOpen}}, {}});

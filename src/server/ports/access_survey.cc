@@ -25,7 +25,10 @@ ListenerAccess DescribeListener(const ServeConfig& config, SurveyedWire wire, co
   const auto with = [&](const char* protocol, const char* protection) {
     return ListenerAccess{protocol, protection, address.at.ToString()};
   };
-  if (wire == SurveyedWire::kDns) return with(ListenerAccess::kDns, ListenerAccess::kOpen);
+  if (wire == SurveyedWire::kDns) {
+    const bool denies = config.consul != nullptr && config.consul->api.acl.enabled && !config.consul->api.acl.allow;
+    return with(ListenerAccess::kDns, denies ? ListenerAccess::kAclDeny : ListenerAccess::kOpen);
+  }
   if (wire == SurveyedWire::kZooKeeper) {
     const zookeeper::Settings* settings = config.zookeeper.get();
     const char* protection = ListenerAccess::kOpen;
