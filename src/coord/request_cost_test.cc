@@ -90,6 +90,34 @@ TEST(RequestCostTest, CommandsOnManyKeysAreLinear) {
   }
 }
 
+TEST(RequestCostTest, HashingAndCompactingALongHistoryAreLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(100, [](std::size_t n) {
+    CostMachine m(n);
+    for (std::size_t i = 0; i < n; ++i) m.Do(MachineHarness::MakePut(NthKey(0), "again"));
+    m.Settle();
+    return MeasureCost([&] {
+      EXPECT_TRUE(m.machine().Hash(0).ok());
+      m.Do(CompactRequest{m.machine().revision()});
+      m.Settle();
+      EXPECT_EQ(m.machine().stats().keyspace.compaction_backlog, 0u);
+    });
+  }));
+}
+
+TEST(RequestCostTest, ListingLeasesAndRemovingGuardsAreLinear) {
+  EXPECT_TRUE(CostGrowsLinearly(60, [](std::size_t n) {
+    CostMachine m(n);
+    for (std::size_t i = 0; i < n; ++i) {
+      m.Do(LeaseGrantRequest{kCostLease + 1 + static_cast<std::int64_t>(i), 10});
+      m.Do(AddGuard{NthKey(i, "lock"), "k/"});
+    }
+    return MeasureCost([&] {
+      EXPECT_EQ(m.machine().Leases().size(), n + 1);
+      for (std::size_t i = 0; i < n; ++i) m.Do(RemoveGuard{NthKey(i, "lock"), "k/", "ann", "a test"});
+    });
+  }));
+}
+
 TEST(RequestCostTest, CommandsOnOneKeyOrLeaseDoNotVisitTheOtherKeysOfTheLease) {
   const std::vector<CommandBody> commands = {MachineHarness::MakePut("k/new", "v", kCostLease),
                                              DeleteRangeRequest{NthKey(0), {}, true},
