@@ -57,7 +57,7 @@ def no_index_falls_over_a_restore():
         member.put("kv/never", "lost")
         member.register("c", "web")
         last = view(member)
-        quorate("restore", file, "--data-dir", restored.data_dir, "--name", restored.name)
+        quorate("restore", file, "--data-dir", restored.data_dir, "--name", restored.name, "--protocol", cluster.PROTOCOL)
         restored.start()
         new.wait_healthy()
         for path, (index, body) in view(restored).items():
