@@ -56,6 +56,7 @@ def an_unreachable_and_an_unknown_database_are_findings():
 def an_abandoned_transaction_is_a_finding_where_no_recovery_runs():
     with Cluster(1) as cluster:
         member = cluster.members[0]
+        cluster.etcdctl("put", "quorate/dtx/open/1-orphan/01", "")
         urllib.request.urlopen(f"http://{member.etcd}/v3/dtx/begin", b'{"databases": ["orders"], "limit_ms": 1000}').close()
         wait_for("a finding", lambda: doctor_warns(member, "database orders: no recovery is running"))
         assert member.metric("quorate_transactions_database_problems") == 1

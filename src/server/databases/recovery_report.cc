@@ -1,5 +1,6 @@
 #include "server/databases/recovery_report.h"
 
+#include <algorithm>
 #include <string>
 
 #include "dtx/host.h"
@@ -9,14 +10,17 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // another member takes over well within this time
+constexpr std::size_t kOpenKeysPerPoll = 10'000;
+
+using Found = std::vector<txn::StoredValue>;
 
 // `done` is not called if the read fails.
 void ReadLedgerKeys(coord::Machine& machine, const txn::KeyRange& range, std::int64_t limit,
-                    std::function<void(const std::vector<txn::StoredValue>&)> done) {
+                    std::function<void(const Found&)> done) {
   machine.ReadRange(coord::ServerIdentity(), {.key = range.first, .end = range.end, .limit = limit},
                     [done = std::move(done)](const Result<coord::RangeResponse>& read) {
                       if (!read.ok()) return;
-                      std::vector<txn::StoredValue> found;
+                      Found found;
                       found.reserve(read->kvs.size());
                       for (const auto& kv : read->kvs) {
                         found.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
@@ -25,33 +29,64 @@ void ReadLedgerKeys(coord::Machine& machine, const txn::KeyRange& range, std::in
                     });
 }
 
-// Stands in for the report while no recovery runs: nobody will end the branches of an open transaction past its limit.
-std::string ReportAbandoned(const std::vector<txn::Entry>& attempts) {
-  if (attempts.empty()) return {};
-  const txn::Entry& last = attempts.back();
-  if (last.outcome != txn::Outcome::kOpen || dtx::WallMs() <= last.limit_ms) return {};
-  txn::Report report;
-  for (const std::string& database : last.databases) {
-    report.databases.push_back(
-        {.name = database, .trouble = "no recovery is running, and transaction " + last.id + " is past its limit"});
+// Stands in for the report while no recovery runs. It follows one open transaction at a time, and names its databases
+// once it has seen the transaction open for its whole limit. Nobody is going to end that transaction's branches.
+class AbandonedFinder : public std::enable_shared_from_this<AbandonedFinder> {
+ public:
+  using Done = std::function<void(std::string_view report)>;
+  explicit AbandonedFinder(coord::Machine& machine) : machine_(machine) {}
+
+  // Every finished transaction leaves a deleted key until the next compaction, so one call reads only one page.
+  void Poll(const Done& done) {
+    const txn::KeyRange all = txn::OpenEntries({});
+    const std::string first = std::max(all.first, cursor_);
+    const std::string stop = machine_.StopOf({.key = first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
+    ReadLedgerKeys(machine_, {first, stop.empty() ? all.end : stop}, 1,
+                   [self = shared_from_this(), stop, done](const Found& open) {
+                     if (!open.empty()) return self->Examine(open, done);
+                     self->cursor_ = stop;
+                     done({});
+                   });
   }
-  return txn::EncodeReport(report);
-}
+
+ private:
+  void Examine(const Found& open, const Done& done) {
+    cursor_ = open[0].key;
+    if (std::exchange(followed_, cursor_) != cursor_) first_seen_ms_ = dtx::MonotonicMs();
+    const auto names = txn::ParseOpen(open);
+    if (names.empty()) return Skip(done);
+    ReadLedgerKeys(machine_, txn::EntriesOf(names[0].first), 0, [self = shared_from_this(), done](const Found& found) {
+      const std::vector<txn::Entry> attempts = txn::ParseEntries(found);
+      attempts.empty() ? self->Skip(done) : done(self->ReportOn(attempts.back()));
+    });
+  }
+
+  void Skip(const Done& done) {
+    cursor_.push_back('\0');
+    done({});
+  }
+
+  std::string ReportOn(const txn::Entry& entry) const {
+    if (entry.begun_ms + (dtx::MonotonicMs() - first_seen_ms_) <= entry.limit_ms) return {};
+    const std::string problem = "no recovery is running, and transaction " + entry.id +
+                                " is past its limit; start the members with --databases";
+    txn::Report report;
+    for (const std::string& name : entry.databases) report.databases.push_back({.name = name, .trouble = problem});
+    return txn::EncodeReport(report);
+  }
+
+  coord::Machine& machine_;
+  std::string cursor_;    // The key at which the next page begins; empty for the first page.
+  std::string followed_;  // The key of the open transaction that was first seen at first_seen_ms_.
+  std::uint64_t first_seen_ms_ = 0;
+};
 
 }  // namespace
 
 RecoveryReport::Read RecoveryReport::From(coord::Machine& machine) {
-  using Found = std::vector<txn::StoredValue>;
-  return [&machine](const std::function<void(std::string_view)>& done) {
-    ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1, [&machine, done](const Found& report) {
-      if (!report.empty()) return done(report[0].value);
-      // Generated ids begin with their time, so the first open transaction is the oldest.
-      ReadLedgerKeys(machine, txn::OpenEntries({}), 1, [&machine, done](const Found& first) {
-        const auto open = txn::ParseOpen(first);
-        if (open.empty()) return done({});
-        ReadLedgerKeys(machine, txn::EntriesOf(open[0].first), 0,
-                       [done](const Found& found) { done(ReportAbandoned(txn::ParseEntries(found))); });
-      });
+  return [&machine, finder = std::make_shared<AbandonedFinder>(machine)](const AbandonedFinder::Done& done) {
+    ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1, [finder, done](const Found& report) {
+      report.empty() ? finder->Poll(done) : done(report[0].value);
     });
   };
 }
@@ -99,10 +134,11 @@ void RecoveryReport::AddMetrics(Exposition* out) {
              OldestSeconds());
   out->Gauge("quorate_transactions_drivers_failing", "1 while --databases is set and quorate-drivers does not work",
              RecoveryProblem().empty() ? 0 : 1);
-  out->Gauge("quorate_transactions_database_problems",
-             "databases that recovery cannot reach, cannot end a branch in, or does not know",
-             static_cast<double>(DatabaseProblems().size()));
-  if (report.databases.empty()) return;
+  out->Gauge(
+      "quorate_transactions_database_problems",
+      "databases that recovery cannot reach, cannot end a branch in, or does not know, or that wait for recovery",
+      static_cast<double>(DatabaseProblems().size()));
+  if (report.by.empty() || report.databases.empty()) return;
   const auto each = [&](std::string_view name, std::string_view help, const auto& value) {
     out->Head(name, help, "gauge");
     for (const txn::DatabaseLine& line : report.databases) {
