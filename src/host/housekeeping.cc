@@ -67,6 +67,7 @@ void Housekeeping::Tick() {
   ProposeDue();
   Publish();
   chores_();
+  WaitsAfterStall(clock_.MonotonicNs());  // The long step may have been this one.
   ScheduleTick();
 }
 
@@ -80,10 +81,10 @@ void Housekeeping::ObserveMembers() {
 // as long again as the step took. The bound lets expiry go on when one long step follows another.
 bool Housekeeping::WaitsAfterStall(std::uint64_t now_ns) {
   if (now_ns > tick_due_ns_ + election_ns_) {
-    if (wait_until_ns_ == 0) stalled_since_ns_ = tick_due_ns_;
+    if (wait_until_ns_ == 0) waiting_since_ns_ = now_ns;
     wait_until_ns_ = std::max(wait_until_ns_, now_ns + (now_ns - tick_due_ns_));
   }
-  if (now_ns >= std::min(wait_until_ns_, stalled_since_ns_ + kPostponeMaxNs)) wait_until_ns_ = 0;
+  if (now_ns >= std::min(wait_until_ns_, waiting_since_ns_ + kPostponeMaxNs)) wait_until_ns_ = 0;
   return wait_until_ns_ != 0;
 }
 

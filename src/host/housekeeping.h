@@ -53,7 +53,7 @@ class Housekeeping {
   std::unique_ptr<SessionGrace> grace_;  // null unless this member leads a group with ZooKeeper sessions
   env::TimerId timer_ = 0;
   std::uint64_t tick_due_ns_ = 0;
-  std::uint64_t stalled_since_ns_ = 0;
+  std::uint64_t waiting_since_ns_ = 0;
   std::uint64_t wait_until_ns_ = 0;  // Due commands are postponed until then after a stall; 0 if they are not.
   bool dozing_ = false;              // the timer is the long one
   bool publishing_ = false;
