@@ -83,7 +83,8 @@ Grant GrantOfDns(const Port& port) {
   return {"anyone can look up all services and nodes",
           0,
           kConsulData,
-          {"Start the members with --consul acl.enabled=true,acl.default_policy=deny"}};
+          {"Start the members with --consul acl.enabled=true,acl.default_policy=deny, and give DNS a token with "
+           "--dns token_file=FILE"}};
 }
 
 Grant GrantOfPeerPort(const Port& port) {
