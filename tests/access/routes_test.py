@@ -275,11 +275,13 @@ def dtx_serve_lends_its_user_to_no_route():
 OPEN, PROTECTED = "open to anyone who can connect", "the client ports are protected"
 TENANTS_ACLS_EXPOSED = ("the etcd port, the admin port, default's etcd port and the space's own etcd port expose what the space's own Consul port "
                         "and the space's own ZooKeeper port protect")
+TENANTS_CATALOGUE_EXPOSED = "the space's own DNS port exposes what the etcd port, the space's own Consul port and the space's own etcd port protect"
 DEFAULT_CASES = [
     case("nothing_is_secured", Security(), OPEN, OPEN),
     case("users_and_acls", Security(users=SPACES, consul_policy="deny", znode_acls=True), PROTECTED, PROTECTED),
     case("client_certificates", Security(certificates=True, zookeeper="certificates"),
-         "the AdminServer port exposes what the ZooKeeper port protects", PROTECTED),
+         "the DNS port and the AdminServer port expose what the etcd port, the Consul port and the ZooKeeper port protect",
+         TENANTS_CATALOGUE_EXPOSED),
     case("client_certificates_with_etcds_flags", Security(certificates=True, as_etcd=True), PROTECTED, PROTECTED),
     case("acls_without_users", Security(consul_policy="allow", zookeeper="login"),
          "the etcd port, the admin port and the AdminServer port expose what the Consul port and the ZooKeeper port protect", TENANTS_ACLS_EXPOSED),
@@ -287,16 +289,18 @@ DEFAULT_CASES = [
 SLOW_CASES = [
     case("tls_without_client_certificates", Security(tls=True), OPEN, OPEN),
     case("users_in_default_only", Security(users=("default",)),
-         "the Consul port and the ZooKeeper port expose what the etcd port and the admin port protect", OPEN),
+         "the Consul port, the DNS port and the ZooKeeper port expose what the etcd port and the admin port protect", OPEN),
     case("users_in_the_tenant_only", Security(users=("tenant",), as_etcd=True), OPEN,
          "the etcd port and the admin port expose what the space's own etcd port protects"),
-    case("client_certificates_and_users", Security(certificates=True, users=SPACES, znode_acls=True), PROTECTED, PROTECTED),
+    case("client_certificates_and_users", Security(certificates=True, users=SPACES, znode_acls=True),
+         "the DNS port exposes what the etcd port and the Consul port protect", TENANTS_CATALOGUE_EXPOSED),
     case("client_certificates_and_an_insecure_admin_port", Security(certificates=True, flags=(INSECURE_ADMIN,), znode_acls=True),
-         "the admin port exposes what the etcd port, the Consul port and the ZooKeeper port protect",
-         "the admin port exposes what the etcd port, the space's own Consul port, the space's own ZooKeeper port and the space's own etcd port "
-         "protect"),
+         "the admin port and the DNS port expose what the etcd port, the Consul port and the ZooKeeper port protect",
+         "the admin port and the space's own DNS port expose what the etcd port, the space's own Consul port, the space's own ZooKeeper port "
+         "and the space's own etcd port protect"),
     case("users_and_an_insecure_admin_port", Security(certificates=True, users=SPACES, flags=(INSECURE_ADMIN,), znode_acls=True),
-         PROTECTED, PROTECTED),
+         "the DNS port exposes what the etcd port, the admin port and the Consul port protect",
+         "the space's own DNS port exposes what the etcd port, the admin port, the space's own Consul port and the space's own etcd port protect"),
     case("deny_and_znode_acls_without_users", Security(consul_policy="deny", znode_acls=True),
          "the etcd port and the admin port expose what the Consul port and the ZooKeeper port protect", TENANTS_ACLS_EXPOSED),
     case("no_gateway", Security(flags=(NO_GATEWAY,), as_etcd=True), OPEN, OPEN),
