@@ -158,6 +158,8 @@ def passwords_come_from_files_and_servers_prove_who_they_are():
         shop.stock.start(f"--ssl-cert={certificate}", f"--ssl-key={key}")
         assert [refusing("wrong", ca), refusing("a b", other), refusing("a b", ca)] == [2, 2, 0]
         shop.expect(1)
+        shop.orders.kill()
+        shop.orders.start()  # Later cases share this server, and need its own access rules.
 
 
 def mariadb_lets_go_of_the_branch_of_a_program_that_hangs():
