@@ -20,7 +20,8 @@ def for_each(do):
 def many_spaces_come_through():
     with Fleet(3, flags=("--election-timeout", "1s")) as fleet:
         def all_serve():
-            wait_for("all to serve", lambda: all(space["state"] == "serving" for space in fleet.spaces()))
+            for left in range(len(NAMES) - 100, -1, -100):  # Only a few spaces move at once, so each hundred gets its own wait.
+                wait_for(f"all but {left} to serve", lambda: sum(space["state"] != "serving" for space in fleet.spaces()) <= left)
 
         def write(key):
             for_each(lambda name: fleet.put(name, key, name))
