@@ -6,6 +6,7 @@
 #include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/udp.hpp>
+#include <boost/asio/post.hpp>
 #include <cstddef>
 #include <cstring>
 
@@ -54,8 +55,18 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
     socket_.async_wait(Udp::socket::wait_read, [weak = weak_from_this()](const boost::system::error_code&) {
       const auto self = weak.lock();
       if (self == nullptr) return;
-      self->Send(self->Answer(self->Receive()));
-      self->Await();
+      self->received_ = self->Receive();
+      self->next_ = 0;
+      self->AnswerBatch();
+    });
+  }
+
+  // Slow questions leave the rest of their batch to later turns of the loop.
+  void AnswerBatch() {
+    Send(Answer());
+    if (next_ >= received_) return Await();
+    boost::asio::post(socket_.get_executor(), [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->AnswerBatch();
     });
   }
 
@@ -69,10 +80,11 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   // Turns the messages round, and says how many there are now.
-  int Answer(int received) {
+  int Answer() {
     const std::uint64_t now_ns = net::Reactor::CoarseNowNs();
     int answered = 0;
-    for (int i = 0; i < received; ++i) {
+    while (next_ < received_) {
+      const int i = next_++;
       Slot& slot = slots_[i];
       const auto from = net::IpAddress::OfSocket(*static_cast<const sockaddr*>(messages_[i].msg_hdr.msg_name));
       const std::string_view question(slot.question, messages_[i].msg_len);
@@ -119,6 +131,8 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
   Udp::socket socket_;
   std::array<Slot, kBatch> slots_{};
   std::array<mmsghdr, kBatch> messages_{};
+  int received_ = 0;  // the size of the current batch; negative if the read failed
+  int next_ = 0;      // the first question of the batch that is not answered yet
 };
 
 Datagrams::Datagrams(net::Reactor& reactor, frontend::dns::Responder& responder)
