@@ -35,7 +35,8 @@ target_compile_definitions(fuzz_decoders PRIVATE SPDLOG_HEADER_ONLY SPDLOG_FMT_E
 target_include_directories(fuzz_decoders PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(fuzz_decoders PUBLIC quorate_options quorate_proto quorate_boost quorate_openssl ${NGHTTP2_LIBRARY}
                                            ${URING_LIBRARY})
-target_link_options(fuzz_decoders PUBLIC -fsanitize=fuzzer,address,undefined -Wl,--gc-sections)
+# Without start-stop-gc, the coverage tables keep unused functions, and so need everything that those call.
+target_link_options(fuzz_decoders PUBLIC -fsanitize=fuzzer,address,undefined -Wl,--gc-sections,-z,start-stop-gc)
 
 # Some speak to a whole member, or to a whole frontend: the rest of these folders, for them alone. Units hold files that want the same headers.
 set(rest_units "")
@@ -71,7 +72,7 @@ set(parsers
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
     server/directory/data_directory.cc server/restore/space_file.cc
     server/health/cluster_checks.cc server/health/diagnosis.cc server/health/finding.cc server/health/member_checks.cc
-    server/health/quorum_checks.cc server/health/vitals.cc
+    server/health/access.cc server/health/integrity_checks.cc server/health/quorum_checks.cc server/health/vitals.cc
     server/zookeeper/auth/digest_md5.cc server/zookeeper/auth/jaas.cc server/zookeeper/auth/subject.cc server/zookeeper/properties.cc
     server/zookeeper/ensemble/ensemble_settings.cc server/zookeeper/ensemble/java_properties.cc server/zookeeper/ensemble/server_lines.cc
     server/zookeeper/ensemble/zoo_cfg.cc)
@@ -85,11 +86,6 @@ file(GLOB targets CONFIGURE_DEPENDS *_fuzz.cc)
 foreach(target ${targets})
   get_filename_component(name ${target} NAME_WE)
   add_executable(${name} ${target})
-  if(name MATCHES "^(consul|dns|gateway|grpc|http2|jute|member)_")
-    target_link_libraries(${name} PRIVATE $<LINK_GROUP:RESCAN,fuzz_rest,fuzz_decoders>)
-  elseif(name MATCHES "^(credentials|formats|spaces)_")
-    target_link_libraries(${name} PRIVATE fuzz_server $<LINK_GROUP:RESCAN,fuzz_rest,fuzz_decoders>)
-  else()
-    target_link_libraries(${name} PRIVATE fuzz_decoders)
-  endif()
+  # The linker takes only the functions that a target uses.
+  target_link_libraries(${name} PRIVATE $<LINK_GROUP:RESCAN,fuzz_server,fuzz_rest,fuzz_decoders>)
 endforeach()

@@ -35,6 +35,13 @@ void ReadRecord(const wal::Record& record) {
       return CheckStable(body, wal::DecodeRewritten, [&](const wal::Rewritten& rewritten) {
         return written([&](Writer* out) { wal::AppendRewritten(rewritten, out); });
       });
+    case wal::RecordType::kBegins:
+      return CheckStable(body, wal::DecodeBegins, [&](const wal::Begins& begins) {
+        return written([&](Writer* out) { wal::AppendBegins(begins, out); });
+      });
+    case wal::RecordType::kGone:
+      return CheckStable(body, wal::DecodeGone,
+                         [&](GroupId group) { return written([&](Writer* out) { wal::AppendGone(group, out); }); });
   }
 }
 
