@@ -31,6 +31,13 @@ PROTOCOLS = ("raft", "paxos", "zab")
 MIB = 1 << 20
 
 
+def call_once(node, space, method, **fields):
+    """Closes its connection. After a failed call, the traceback would keep it open until the next garbage collection."""
+    tenant = Tenant(node.etcd, space)
+    with tenant.channel:
+        return tenant.call(method, **fields)
+
+
 class Churn:
     """One operator, one maker of faults, and the clients. n1 is never restarted, so that what leaks adds up there."""
 
@@ -55,7 +62,7 @@ class Churn:
         node = chance.choice(self.fleet.members)
         door = (f"{node.host}:{self.ports[name]}", None) if chance.random() < 0.5 else (node.etcd, name)
         if door not in self.tenants:
-            self.tenants[door] = Tenant(*door, patience=3)
+            self.tenants.setdefault(door, Tenant(*door, patience=3))  # Another thread may have been faster.
         return self.tenants[door]
 
     def former_ids(self, history):
@@ -174,7 +181,7 @@ class Churn:
         return self.living[self.chance.choice(sorted(self.living))]
 
     def state_of(self, name):
-        return wait_for(f"the keys of {name}", lambda: Tenant(self.fleet.members[0].etcd, name).call("KV/Range", key=b"r", range_end=b"s"))
+        return wait_for(f"the keys of {name}", lambda: call_once(self.fleet.members[0], name, "KV/Range", key=b"r", range_end=b"s"))
 
     def begin(self, name, *restored):
         self.histories.append(History(name, int(self.describe(name)["id"]), *restored))
@@ -246,7 +253,7 @@ class Churn:
         revision = self.state_of(history.name).header.revision
 
         def hash_at(node):
-            answer = Tenant(node.etcd, history.name).call("Maintenance/HashKV", revision=revision)
+            answer = call_once(node, history.name, "Maintenance/HashKV", revision=revision)
             assert answer.header.cluster_id in {history.id, *self.former_ids(history)}, f"{history}: {answer}"
             return answer.header.cluster_id == history.id and answer
         hashes = {node.name: wait_for(f"the hash of {history}", lambda: hash_at(node)) for node in self.fleet.members}
