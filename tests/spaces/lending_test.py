@@ -204,7 +204,8 @@ def transactions_moves_and_deletions_call_them_home():
 
 
 if __name__ == "__main__":
-    with for_all_cases(Fleet(4, flags=(*EDGES, "--election-timeout", "1000"))) as fleet, contextlib.ExitStack() as loads:
+    election_ms = "15000" if SANITIZER_FLAGS else "1000"  # Requests time out after 5 s and two of these. Sanitized nodes need longer for a flood.
+    with for_all_cases(Fleet(4, flags=(*EDGES, "--election-timeout", election_ms))) as fleet, contextlib.ExitStack() as loads:
         holders = fleet.members[:3]
         run([connections_follow_a_space_out_and_go_back, a_flood_holds_up_no_neighbour, busy_spaces_are_spread_over_the_edges,
              clients_get_all_that_they_get_at_home, large_answers_cross_to_a_node_without_a_copy, a_quota_and_a_backup_reach_them,
