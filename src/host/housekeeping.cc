@@ -67,7 +67,7 @@ void Housekeeping::Tick() {
   ProposeDue();
   Publish();
   chores_();
-  WaitsAfterStall(clock_.MonotonicNs());  // The long step may have been this one.
+  UpdateStallWait(clock_.MonotonicNs());  // The long step may have been this one.
   ScheduleTick();
 }
 
@@ -79,7 +79,7 @@ void Housekeeping::ObserveMembers() {
 
 // A leader stays in office through a long step of its event loop, but logs no renewal meanwhile. So nothing expires for
 // as long again as the step took. The bound lets expiry go on when one long step follows another.
-bool Housekeeping::WaitsAfterStall(std::uint64_t now_ns) {
+bool Housekeeping::UpdateStallWait(std::uint64_t now_ns) {
   if (now_ns > tick_due_ns_ + election_ns_) {
     if (wait_until_ns_ == 0) waiting_since_ns_ = now_ns;
     wait_until_ns_ = std::max(wait_until_ns_, now_ns + (now_ns - tick_due_ns_));
@@ -92,7 +92,7 @@ bool Housekeeping::WaitsAfterStall(std::uint64_t now_ns) {
 // decided may have been a part only, as of many leases that end at once: the next follows soon, not with the next tick.
 void Housekeeping::ProposeDue() {
   const std::uint64_t now_ns = clock_.MonotonicNs();
-  if (WaitsAfterStall(now_ns) || due_in_flight_ > 0) return;
+  if (UpdateStallWait(now_ns) || due_in_flight_ > 0) return;
   std::vector<coord::Command> due = backend_.machine().Due(now_ns);
   if (grace_ != nullptr) grace_->Adjust(backend_.group(), backend_.machine().znodes(), now_ns, &due);
   for (coord::Command& command : due) {

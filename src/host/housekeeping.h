@@ -35,7 +35,7 @@ class Housekeeping {
   void ScheduleTick();
   void Tick();
   void ObserveMembers();
-  bool WaitsAfterStall(std::uint64_t now_ns);
+  bool UpdateStallWait(std::uint64_t now_ns);  // Returns whether due commands must still wait.
   void ProposeDue();
   void Publish();
   void PumpWatches();

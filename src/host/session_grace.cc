@@ -47,7 +47,7 @@ void SessionGrace::Adjust(const replica::Group& group, const coord::ZnodeFeed& z
   for (coord::Command& command : *due) {
     if (auto* expire = std::get_if<coord::ExpireRequest>(&command.body)) std::erase_if(expire->leases, hold_back);
   }
-  FixPostponements(group);
+  ScheduleExpiries(group);
   coord::ExpireRequest over;  // Apply skips the sessions that were renewed in the meantime.
   while (!postponed_until_.empty() && postponed_until_.begin()->first <= now_ns &&
          over.leases.size() < coord::Expiry::kLeasesMax) {
@@ -57,7 +57,7 @@ void SessionGrace::Adjust(const replica::Group& group, const coord::ZnodeFeed& z
   if (!over.leases.empty()) due->push_back({{}, std::move(over)});
 }
 
-void SessionGrace::FixPostponements(const replica::Group& group) {
+void SessionGrace::ScheduleExpiries(const replica::Group& group) {
   if (unconfirmed_.empty()) return;
   LogIndex acknowledged = unconfirmed_.back().entry;
   for (const auto& [id, progress] : group.progress()) {

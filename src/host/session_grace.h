@@ -41,7 +41,7 @@ class SessionGrace {
 
  private:
   // Decides the time of expiry for each unconfirmed session whose entry all members in contact have acknowledged.
-  void FixPostponements(const replica::Group& group);
+  void ScheduleExpiries(const replica::Group& group);
 
   struct Unconfirmed {
     std::int64_t session;
