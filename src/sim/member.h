@@ -98,6 +98,8 @@ class Member {
   // The same for the keyspace's writes and reads, and how many of those fail.
   void set_slow_flush(std::uint64_t extra_max_ns) { faults_.slow_flush_max_ns = extra_max_ns; }
   void set_failing_flush(std::uint64_t permille) { faults_.failing_flush_permille = permille; }
+  // Replaces the longest flush time that the seed drew.
+  void set_flush_max_ns(std::uint64_t ns) { options_.storage.flush_max_ns = ns; }
   // The power goes during the n-th disk operation from now: between two durable batches or inside one.
   void LosePowerAfter(std::uint64_t operations) { disk_->StopAfter(operations); }
   bool lost_power() const { return disk_->stopped(); }

@@ -32,6 +32,7 @@ namespace {
 
 constexpr std::uint64_t kRecoveryNs = 5 * kSecond;  // healed, and still under load
 constexpr std::uint64_t kRecoveryTurnsMax = 12;
+constexpr std::uint64_t kExtraTurnsMax = 24;             // with fast flushes, for a run that has done too little
 constexpr std::uint64_t kServesWithinNs = 20 * kSecond;  // after healing, every member
 constexpr std::uint64_t kSettleNs =
     12 * kSecond;  // after that: everything open is answered, everybody applies, no lease is left
@@ -115,8 +116,9 @@ class Simulation {
          ++turn) {
       if (!cluster_.RunUntil(cluster_.scheduler().now() + kRecoveryNs)) return false;
     }
+    if (!MakeUpForMissingEffort()) return false;
     workload_.Stop();
-    good_asked_ = {GoodOperations(), workload_.history().size()};
+    missing_effort_ = MissingEffort();
     background_.Stop();
     sessions_.Stop();
     locks_.Stop();
@@ -135,6 +137,19 @@ class Simulation {
     churn_.Stop();
     for (Member* member : cluster_.WithStanding(Standing::kRemoved)) cluster_.Retire(*member);
     return EveryMemberServes({OperationKind::kPut, OperationKind::kGet});
+  }
+
+  // Some seeds draw so few clients, or flushes so much slower than the clients write, that the run does too little even
+  // without faults. Such a run continues under the same load with fast flushes, and must then do enough.
+  bool MakeUpForMissingEffort() {
+    const auto missing = [this] {
+      return !MissingEffort().empty() || !zookeeper_.HaveDoneEnough() || !consul_.HaveDoneEnough();
+    };
+    for (std::uint64_t turn = 0; turn < kExtraTurnsMax && missing(); ++turn) {
+      for (const auto& member : cluster_.members()) member->set_flush_max_ns(kMillisecond);
+      if (!cluster_.RunUntil(cluster_.scheduler().now() + kRecoveryNs)) return false;
+    }
+    return true;
   }
 
   // A member may have all of a long log to execute first: its time counts from when it last came closer to the end.
@@ -284,7 +299,7 @@ class Simulation {
     monitor.CheckLeasesEnded();
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
-    CheckEffort();
+    if (!missing_effort_.empty()) monitor.Report("effort", missing_effort_);
   }
 
   // One read in the middle answers with what an earlier one saw.
@@ -310,12 +325,12 @@ class Simulation {
 
   // A run that hardly did anything proves nothing. One that was refused most of the time, as small memories and slow
   // flushes do for good, but got enough done all the same, does.
-  void CheckEffort() {
-    const auto& [good, asked] = good_asked_;
-    if (IsEnough(good, asked) || (good >= kGoodMin && IsEnough(asked, asked))) return;
-    if (good >= kGoodInLineMin && cluster_.monitor().entries() >= kEntriesInLineMin) return;
-    cluster_.monitor().Report("effort", std::to_string(good) + " of " + std::to_string(asked) + " operations good, " +
-                                            std::to_string(nemesis_.faults()) + " faults");
+  std::string MissingEffort() {
+    const std::uint64_t good = GoodOperations(), asked = workload_.history().size();
+    if (IsEnough(good, asked) || (good >= kGoodMin && IsEnough(asked, asked))) return "";
+    if (good >= kGoodInLineMin && cluster_.monitor().entries() >= kEntriesInLineMin) return "";
+    return std::to_string(good) + " of " + std::to_string(asked) + " operations good, " +
+           std::to_string(nemesis_.faults()) + " faults";
   }
 
   Report MakeReport() {
@@ -364,7 +379,7 @@ class Simulation {
   across::Clients transactions_;
   Churn churn_;
   Nemesis nemesis_;
-  std::pair<std::uint64_t, std::uint64_t> good_asked_;      // operations of the clients, until they stopped
+  std::string missing_effort_;                              // when the clients stopped; empty if they had done enough
   std::set<std::pair<ReplicaId, OperationKind>> unserved_;  // of the liveness phase
   std::unique_ptr<Recorder> recorder_;                      // null: nobody asked for a page
   static inline Simulation* traced = nullptr;               // whose page a CHECK has to write

@@ -64,11 +64,15 @@ void Clients::WriteCatalog() {
   ports_.Ask({"PUT", "catalog/register", body + "}}"});
 }
 
+bool Clients::HaveDoneEnough() const {
+  return count_ == 0 || (readers_.answers() >= kAnswersOfClientMin * count_ && holders_.grants() != 0);
+}
+
 void Clients::Judge() {
   Monitor& monitor = cluster_.monitor();
   if (monitor.model().consul().HasSessions())
     monitor.Report("consul-session", "a session is still there long after its time in a healed cluster");
-  if (count_ == 0 || (readers_.answers() >= kAnswersOfClientMin * count_ && holders_.grants() != 0)) return;
+  if (HaveDoneEnough()) return;
   monitor.Report("effort", Numbered("Consul's clients got ", readers_.answers()) +
                                Numbered(" answers and ", holders_.grants()) + " locks");
 }

@@ -20,6 +20,7 @@ class Clients {
   void Start();
   void Stop() { stopped_ = true; }
   Accounts AccountsOf(ReplicaId member) const { return ports_.AccountsOf(member); }
+  bool HaveDoneEnough() const;
   void Judge();  // long after Stop, in a healed cluster
 
  private:

@@ -32,15 +32,24 @@ Accounts Clients::AccountsOf(ReplicaId member) const {
   return ports_->AccountsOf(member);
 }
 
-void Clients::Judge() {
+std::uint64_t Clients::FramesReceived() const {
   std::uint64_t frames = 0;
+  for (const auto& client : clients_) frames += client->frames();
+  return frames;
+}
+
+bool Clients::HaveDoneEnough() const {
+  return FramesReceived() >= kFramesOfClientMin * clients_.size();
+}
+
+void Clients::Judge() {
   for (const auto& client : clients_) {
     if (!client->done())
       return cluster_.monitor().Report("liveness", "a healed cluster does not serve a ZooKeeper client");
-    frames += client->frames();
   }
-  if (frames >= kFramesOfClientMin * clients_.size()) return;
-  cluster_.monitor().Report("effort", "ZooKeeper's clients got " + std::to_string(frames) + " answers and events");
+  if (HaveDoneEnough()) return;
+  cluster_.monitor().Report("effort",
+                            "ZooKeeper's clients got " + std::to_string(FramesReceived()) + " answers and events");
 }
 
 }  // namespace quorate::sim::zookeeper

@@ -25,9 +25,12 @@ class Clients {
   void Start();
   void Stop();
   Accounts AccountsOf(ReplicaId member) const;  // of its port
-  void Judge();                                 // long after Stop, in a healed cluster
+  bool HaveDoneEnough() const;
+  void Judge();  // long after Stop, in a healed cluster
 
  private:
+  std::uint64_t FramesReceived() const;
+
   Cluster& cluster_;
   std::unique_ptr<Ports> ports_;
   std::vector<std::unique_ptr<Client>> clients_;
