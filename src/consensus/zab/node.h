@@ -147,12 +147,12 @@ class Node final : public Core {
   Zxid LastZxid() const { return {log_.last_generation(), log_.last()}; }
   std::optional<Zxid> ZxidAt(LogIndex index) const;
   const Membership& members() const { return configurations_.latest(); }
-  Zxid ConfigZxid() const { return ZxidAt(configurations_.latest_index()).value_or(Zxid()); }
   bool IsSelfVoter() const { return IsVoter(members(), options_.self); }
   bool MayLead() const;
   std::uint64_t Jitter(std::uint64_t bound) { return options_.jitter ? generator_.UpTo(bound) : bound; }
 
   // ---- node_election.cc
+  Zxid ConfigZxid() const;
   void Handle(ReplicaId from, const Notification& heard);
   void HandleLooking(ReplicaId from, const Notification& heard);
   void HandleSettled(ReplicaId from, const Notification& heard);

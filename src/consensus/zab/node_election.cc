@@ -23,6 +23,12 @@ bool Node::MayLead() const {
   return IsVoter(configurations_.At(latest.Prev()), options_.self);
 }
 
+// If the configuration's entry has been released, the start of the log stands for it. A later configuration still has
+// the higher zxid, because its entry comes after every position at which this one is in force.
+Zxid Node::ConfigZxid() const {
+  return ZxidAt(std::max(configurations_.latest_index(), log_.snapshot_last())).value();
+}
+
 Vote Node::VoteForSelf() const {
   if (!MayLead()) return {};
   return {.epoch = hard_.current, .last = LastZxid(), .nominated = false, .leader = options_.self};
@@ -143,7 +149,9 @@ void Node::HandleSettled(ReplicaId from, const Notification& heard) {
   if (std::holds_alternative<Looking>(role_)) {
     Notification word = heard;
     // One that knows a newer configuration, or of whose voters this member is none, has the only word there is.
-    word.established = heard.established || !MayLead() || heard.config > ConfigZxid();
+    // So has this member's own candidate if it goes by another configuration: its quorum may be none in this one.
+    const bool has_own_quorum = election_.vote().leader == from && heard.config != ConfigZxid();
+    word.established = heard.established || !MayLead() || heard.config > ConfigZxid() || has_own_quorum;
     election_.OnSettled(from, word);
     return Conclude();
   }

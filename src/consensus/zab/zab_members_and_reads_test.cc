@@ -238,6 +238,33 @@ TEST(ZabReconfiguration, WhoIsRemovedAndTheFreshestIsElectedByAllOrNobodyEverIs)
   EXPECT_NE(one.Last<CEpoch>(4), nullptr);
 }
 
+// Members that missed the change would otherwise take their own configuration for the newer one.
+TEST(ZabReconfiguration, AConfigurationWhoseEntryWasReleasedIsAnnouncedWithTheStartOfTheLog) {
+  Cluster cluster;
+  Replica& one = cluster.one;
+  one.Change({1, 2, 3}, {4});
+  one.Propose("after the change");
+  one.Persist();
+  one.Acknowledge({2, 3}, cluster.epoch, 2);
+  one.Apply();
+  one.Step(SnapshotTaken{{1, LogIndex(2), {cluster.epoch, ReplicaId()}, one.membership}});
+  one.HearVote(2, VoteFor(2, 0, {}));
+  EXPECT_EQ(one.Body<Notification>(2).config, At(2, cluster.epoch));
+}
+
+// Members 3 and 4 are down. Member 2 leads a later epoch, which has dropped the change, and needs only member 1.
+TEST(ZabReconfiguration, AMemberWithAChangeThatNeverCommittedFollowsTheLeaderThatItVotedFor) {
+  Recovered disk = Disk({.accepted = {1, ReplicaId(3)}, .current = 1, .epochs = {}});
+  const Membership joint{Ids({1, 2, 3, 4}), Ids({1, 2, 3}), {}};
+  disk.log = {{LogIndex(1), {1, ReplicaId()}, EntryKind::kMembership, {}, EncodeChange({joint, {}})}};
+  Replica one(OptionsOf(3), disk);
+  const Vote vote = VoteFor(2, 2, At(1, 2));
+  one.HearVote(2, vote);
+  EXPECT_EQ(one.Last<CEpoch>(2), nullptr);
+  one.Hear(2, 0, 0, Notification{State::kLeading, false, 1, vote, {}});
+  EXPECT_NE(one.Last<CEpoch>(2), nullptr);
+}
+
 TEST(ZabTransfer, ProposalsAreRefusedAndTheHeirHasEverything) {
   Cluster cluster;
   Replica& one = cluster.one;
