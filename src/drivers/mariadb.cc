@@ -109,8 +109,10 @@ MYSQL_BIND Bind(const Parameter& parameter, long long* integer) {
 
 class MariaDbSession final : public Session {
  public:
-  MariaDbSession(Connection connection, DatabaseConfig config, std::size_t primary)
-      : connection_(std::move(connection)), config_(std::move(config)), primary_(primary), branch_(connection_.get()) {}
+  MariaDbSession(Connection connection, std::string non_transactional_tables)
+      : connection_(std::move(connection)),
+        non_transactional_tables_(std::move(non_transactional_tables)),
+        branch_(connection_.get()) {}
 
   quorate::Database& branch() override { return branch_; }
 
@@ -131,25 +133,13 @@ class MariaDbSession final : public Session {
     const bool answered = answer.word == DatabaseAnswer::Word::kYes;
     const bool certain = rolled_back_partly_ || (answered && !answer.why.empty());
     if (answered && !certain) return {};
-    const std::string tables = NonTransactionalTables();
+    const std::string& tables = non_transactional_tables_;
     if (certain) return "changes to non-transactional tables" + (tables.empty() ? "" : "; the database has " + tables);
     if (tables.empty()) return {};
     return "any changes to non-transactional tables (the connection was lost); the database has " + tables;
   }
 
  private:
-  // The server's warning names no table. Uses a new connection, because the session's connection may be lost.
-  std::string NonTransactionalTables() {
-    const Result<Connection> connection = FindPrimary(config_, &primary_, kPatienceSeconds);
-    if (!connection.ok()) return {};
-    const Result<std::string> tables =
-        AskValue(connection->get(),
-                 "SELECT GROUP_CONCAT(table_name, ' (', engine, ')' ORDER BY table_name SEPARATOR ', ') "
-                 "FROM information_schema.tables JOIN information_schema.engines USING (engine) "
-                 "WHERE table_schema = DATABASE() AND transactions = 'NO'");
-    return tables.ok() ? *tables : "";
-  }
-
   Result<std::uint64_t> Run(const Statement& statement) {
     const std::unique_ptr<MYSQL_STMT, FreeStatement> prepared(mysql_stmt_init(connection_.get()));
     if (prepared == nullptr) return Status::ResourceExhausted("no memory for a statement");
@@ -179,8 +169,7 @@ class MariaDbSession final : public Session {
   }
 
   const Connection connection_;
-  const DatabaseConfig config_;
-  std::size_t primary_;
+  const std::string non_transactional_tables_;
   bool rolled_back_partly_ = false;
   quorate::MariaDb branch_;
 };
@@ -241,7 +230,14 @@ class MariaDb final : public Database {
     if (!connection.ok()) return connection.status();
     // Outside strict mode the server cuts or replaces values that a column cannot store, and only warns.
     RETURN_IF_ERROR(Ask(connection->get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
-    return std::unique_ptr<Session>(std::make_unique<MariaDbSession>(*std::move(connection), config_, primary_));
+    // The warning about a partial rollback names no table, and by then the server may be unreachable.
+    Result<std::string> tables =
+        AskValue(connection->get(),
+                 "SELECT GROUP_CONCAT(table_name, ' (', engine, ')' ORDER BY table_name SEPARATOR ', ') "
+                 "FROM information_schema.tables JOIN information_schema.engines USING (engine) "
+                 "WHERE table_schema = DATABASE() AND transactions = 'NO'");
+    if (!tables.ok()) return tables.status();
+    return std::unique_ptr<Session>(std::make_unique<MariaDbSession>(*std::move(connection), *std::move(tables)));
   }
 
  private:

@@ -3,7 +3,7 @@ import contextlib
 import json
 import time
 
-from shop import START, Proxy, Shop, ask, statement
+from shop import PATIENCE_SECONDS, START, Proxy, Shop, ask, statement, wait_for
 
 
 def run_steps(shop, *steps, flags=()):
@@ -76,6 +76,19 @@ def changes_to_non_transactional_tables_are_reported_after_an_abort():
                     assert f"journal ({engine})" in done.stdout and "nothing has changed" not in done.stdout, done
                 expect(shop.transfer(was="7", more=statement("stock", "SELECT * FROM journal")), 1, "nothing has changed")
                 assert shop.stock.ask("SELECT id FROM journal ORDER BY id") == ["1", "2", "3"]
+        shop.expect(0)
+
+
+def a_non_transactional_table_is_reported_even_if_the_server_has_died():
+    with Shop() as shop, changed(shop.stock, "CREATE TABLE journal (id INT) ENGINE = MyISAM", "DROP TABLE journal"):
+        running = shop.start(shop.steps(more=statement("stock", "INSERT INTO journal VALUES (1)") + statement("stock", "DO SLEEP(60)")))
+        wait_for("the insert", lambda: shop.stock.ask("SELECT id FROM journal"))
+        shop.stock.kill()
+        try:
+            output, _ = running.communicate(timeout=PATIENCE_SECONDS)
+        finally:
+            shop.stock.start()
+        assert running.returncode == 4 and "journal (MyISAM)" in output, output
         shop.expect(0)
 
 
@@ -153,6 +166,7 @@ def a_put_without_a_value_is_refused():
 
 
 CASES = [numbers_and_booleans_are_bound_exactly, text_is_converted_to_the_database_encoding_or_refused,
-         changes_to_non_transactional_tables_are_reported_after_an_abort, a_step_that_would_end_the_transaction_is_refused,
+         changes_to_non_transactional_tables_are_reported_after_an_abort, a_non_transactional_table_is_reported_even_if_the_server_has_died,
+         a_step_that_would_end_the_transaction_is_refused,
          a_step_that_has_ended_the_transaction_is_reported, an_error_after_the_first_result_aborts,
          a_statement_that_matches_another_number_of_rows_aborts, a_put_without_a_value_is_refused]
