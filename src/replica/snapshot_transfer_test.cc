@@ -116,16 +116,20 @@ class Leader final : public SnapshotSenderHost {
 
 class Follower final : public SnapshotReceiverHost {
  public:
-  Follower(ReplicaId self, TransferNetwork& network, VirtualLoop& loop)
-      : disk(loop, self.value), self_(self), network_(network), receiver(Options(), Prepared(disk), loop, loop, *this) {
+  Follower(ReplicaId self, TransferNetwork& network, VirtualLoop& loop, MakeContentCheck check = nullptr)
+      : disk(loop, self.value),
+        self_(self),
+        network_(network),
+        receiver(Options(check), Prepared(disk), loop, loop, *this) {
     network.Join(self, [this](ReplicaId from, const SnapshotMessage& message) {
       if (const auto* m = std::get_if<SnapshotOffer>(&message)) receiver.OnMessage(from, *m);
       if (const auto* m = std::get_if<SnapshotData>(&message)) receiver.OnMessage(from, *m);
       if (const auto* m = std::get_if<SnapshotStopped>(&message)) receiver.OnMessage(from, *m);
     });
   }
-  static SnapshotReceiverOptions Options() {
+  static SnapshotReceiverOptions Options(MakeContentCheck check) {
     SnapshotReceiverOptions options;
+    options.content_check = check;
     options.cluster = ClusterId(0x1234);
     options.sync_bytes = 1 << 20;
     return options;
@@ -413,6 +417,24 @@ TEST_F(SnapshotTransferTest, NoByteOfASnapshotThatArrivesDamagedIsKept) {
   ASSERT_FALSE(follower_.refusals.empty());
   EXPECT_THAT(follower_.refusals[0], HasSubstr("damaged at offset"));
   EXPECT_FALSE(follower_.disk.Exists(SnapshotPartPath(101)));
+}
+
+// A move drops the old replica once the new one has caught up, so the sender must not hear of a success.
+TEST_F(SnapshotTransferTest, ASnapshotThatFailsItsStateHashDoesNotCountAsDelivered) {
+  class FailingCheck final : public SnapshotContentCheck {
+    Status Add(std::uint8_t, std::string_view, std::string_view) override { return Status::Ok(); }
+    Status Finish(std::uint64_t) const override { return Status::DataLoss("another state hash"); }
+  };
+  const ReplicaId id(4);
+  Follower follower(id, network_, loop_,
+                    []() -> std::unique_ptr<SnapshotContentCheck> { return std::make_unique<FailingCheck>(); });
+  Leader& leader = MakeLeader();
+  leader.sender.Send(id, kBallot);
+  ASSERT_TRUE(loop_.RunUntil([&] { return !leader.sent[id].empty(); }));
+  EXPECT_EQ(leader.sent[id], std::vector<bool>{false});
+  EXPECT_THAT(follower.refusals, testing::Contains(HasSubstr("another state hash")));
+  EXPECT_TRUE(follower.received.empty());
+  EXPECT_FALSE(follower.disk.Exists(SnapshotPath(101)));
 }
 
 TEST_F(SnapshotTransferTest, ASnapshotThatThisBuildDoesNotKnowIsRefusedAtItsHeader) {

@@ -131,6 +131,26 @@ def everything_of_an_earlier_build_is_opened(name):
         assert int(put(member, token)["header"]["revision"]) == int(expected["header"]["revision"]) + 1
 
 
+def a_damaged_table_file_of_an_earlier_build_is_never_served_in_part(name):
+    """Damages the first block of each file in turn. The member either serves everything, or stops and names the damage."""
+    expected = json.loads((HERE / f"{name}.json").read_text())
+    archive, token, refusals = HERE / f"{name}.tar.xz", expected["token"], 0
+    for table in re.findall(r"\S+\.sst", subprocess.check_output(["tar", "-tJf", archive], text=True)):
+        with Cluster(1, protocol=expected["protocol"], start=False, flags=expected["flags"]) as cluster:
+            member = cluster.members[0]
+            subprocess.run(["tar", "-C", cluster.directory, "-xJf", archive], check=True)
+            data = bytearray((cluster.directory / table).read_bytes())
+            data[10] ^= 1
+            (cluster.directory / table).write_bytes(data)
+            member.start()
+            found = wait_for("an answer or the exit", lambda: member.process.poll() is not None or holdings(member, token))
+            if found is not True:
+                expect_equal(found, expected)
+            refusals += "damaged" in member.log_text()
+            assert found is not True or "damaged" in member.log_text(), member.log_text()
+    assert refusals > 0
+
+
 def a_snapshot_of_an_earlier_build_is_restored(name):
     expected = json.loads((HERE / f"{name}.json").read_text())
     with Cluster(1, protocol=expected["protocol"], start=False) as cluster:
@@ -227,4 +247,5 @@ if __name__ == "__main__":
          a_snapshot_file_is_restored, records_of_several_models_are_restored_and_given_on,
          znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
-           for name in WHOLE)])
+           for name in WHOLE),
+         *(case(a_damaged_table_file_of_an_earlier_build_is_never_served_in_part, name) for name in ("f5b6471-raft", "level-10-raft"))])

@@ -9,7 +9,7 @@ quorate_labelled_test(spaces.lending process raft /usr/bin/python3 ${CMAKE_CURRE
 quorate_labelled_test(spaces.idle_doors matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/idle_doors_test.py)
 quorate_process_test(spaces.backup backup_test.py)
 quorate_process_test(spaces.loss loss_test.py)
-quorate_process_test(spaces.integrity integrity_test.py)
+quorate_labelled_test(spaces.integrity process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/integrity_test.py)
 quorate_labelled_test(spaces.churn matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/churn_test.py)
 quorate_labelled_test(spaces.applications matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/applications_test.py)
 set_tests_properties(spaces.applications PROPERTIES SKIP_RETURN_CODE 77)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A node never serves data that differs from the cluster's: diverged replicas, incomplete snapshots and reused names of spaces."""
+import concurrent.futures
 import hashlib
 import json
 import random
@@ -9,6 +10,7 @@ import socket
 import struct
 import subprocess
 
+import grpc
 from fleet import PATIENCE_SECONDS, QUORATE, CommandFailed, Fleet, b64, free_ports, run, wait_for
 from damage_test import crc32c
 
@@ -204,6 +206,32 @@ def a_snapshot_whose_rows_lack_its_state_hash_is_not_restored():
         assert done.returncode != 0 and "state hash" in done.stderr, done
 
 
+def a_snapshot_whose_rows_lack_its_state_hash_is_not_saved():
+    with Fleet(1) as fleet:
+        good, target = fleet.directory / "good.snap", fleet.directory / "saved.snap"
+        fleet.put(None, "key", "value")
+        fleet.quorate("snapshot", "save", good)
+
+        def save_from_a_server_that_sends(snapshot):
+            pieces = [snapshot[at:at + 100] for at in range(0, len(snapshot), 100)]
+            replies = [b"\x1a" + bytes([len(piece)]) + piece for piece in pieces]  # SnapshotResponse.blob
+            methods = {"Snapshot": grpc.unary_stream_rpc_method_handler(lambda request, context: iter(replies))}
+            server = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler("etcdserverpb.Maintenance", methods)])
+            address = f"127.0.0.1:{free_ports(1)[0]}"
+            server.add_insecure_port(address)
+            server.start()
+            try:
+                return subprocess.run([QUORATE, "snapshot", "save", target, "--endpoints", address], capture_output=True, text=True,
+                                      timeout=PATIENCE_SECONDS)
+            finally:
+                server.stop(None).wait()
+
+        done = save_from_a_server_that_sends(with_another_state_hash(good.read_bytes()))
+        assert done.returncode != 0 and "state hash" in done.stderr and not list(fleet.directory.glob("saved*")), done
+        done = save_from_a_server_that_sends(good.read_bytes())
+        assert done.returncode == 0 and target.read_bytes() == good.read_bytes(), done
+
+
 def stale_read(fleet, member):
     try:
         return fleet.call("kv/range", {"key": b64("key"), "serializable": True}, "shop", member).get("kvs", [{}])[0].get("value")
@@ -240,4 +268,5 @@ if __name__ == "__main__":
     run([a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt,
          a_diverged_replica_of_a_space_is_quarantined_and_its_node_forwards_clients, without_a_majority_a_difference_is_only_reported,
          a_diverged_replica_that_fails_its_own_checksums_is_rebuilt, the_finding_ends_when_the_differing_replica_is_removed,
-         a_snapshot_whose_rows_lack_its_state_hash_is_not_restored, a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name])
+         a_snapshot_whose_rows_lack_its_state_hash_is_not_restored, a_snapshot_whose_rows_lack_its_state_hash_is_not_saved,
+         a_restarted_node_does_not_serve_a_deleted_space_under_its_reused_name])
