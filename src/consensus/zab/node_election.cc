@@ -149,7 +149,8 @@ void Node::HandleSettled(ReplicaId from, const Notification& heard) {
   if (std::holds_alternative<Looking>(role_)) {
     Notification word = heard;
     // One that knows a newer configuration, or of whose voters this member is none, has the only word there is.
-    // So has this member's own candidate if it goes by another configuration: its quorum may be none in this one.
+    // The same holds for the leader that this member voted for, if their configurations may differ: that leader's
+    // quorum need not be one in this member's configuration. Following too early is safe, because discovery decides.
     const bool has_own_quorum = election_.vote().leader == from && heard.config != ConfigZxid();
     word.established = heard.established || !MayLead() || heard.config > ConfigZxid() || has_own_quorum;
     election_.OnSettled(from, word);
