@@ -17,7 +17,7 @@ sys.path.insert(0, str(HERE.parent / "process"))
 import spaces  # noqa: E402
 import znodes  # noqa: E402
 from cluster import QUORATE, Cluster, run, wait_for  # noqa: E402
-from everything import (PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,  # noqa: E402
+from everything import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,  # noqa: E402
                         feature_level, holdings, rows, text)
 
 # With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3, locks, znodes.
@@ -143,11 +143,18 @@ def a_damaged_table_file_of_an_earlier_build_is_never_served_in_part(name):
             data[10] ^= 1
             (cluster.directory / table).write_bytes(data)
             member.start()
-            found = wait_for("an answer or the exit", lambda: member.process.poll() is not None or holdings(member, token))
-            if found is not True:
+
+            def exit_or(ask):
+                return wait_for("an answer or the exit", lambda: member.process.poll() is not None or ask())
+
+            # The keys are compared by themselves first, because a later call may be what finds the damage and stops the member.
+            if (keys := exit_or(lambda: call(member, "kv/range", ALL, token))) is not True:
+                assert keys["kvs"] == expected["keys"]["kvs"], table
+            if (found := exit_or(lambda: holdings(member, token))) is not True:
                 expect_equal(found, expected)
+            else:
+                assert "damaged" in member.log_text(), member.log_text()
             refusals += "damaged" in member.log_text()
-            assert found is not True or "damaged" in member.log_text(), member.log_text()
     assert refusals > 0
 
 
