@@ -145,7 +145,7 @@ class Simulation {
     const auto missing = [this] {
       return !MissingEffort().empty() || !zookeeper_.HaveDoneEnough() || !consul_.HaveDoneEnough();
     };
-    for (std::uint64_t turn = 0; turn < kExtraTurnsMax && missing(); ++turn) {
+    for (; extra_turns_ < kExtraTurnsMax && missing(); ++extra_turns_) {
       for (const auto& member : cluster_.members()) member->set_flush_max_ns(kMillisecond);
       if (!cluster_.RunUntil(cluster_.scheduler().now() + kRecoveryNs)) return false;
     }
@@ -355,6 +355,7 @@ class Simulation {
     report.frames = cluster_.network().frames_delivered();
     report.tasks = cluster_.scheduler().tasks_run();
     report.simulated_ms = cluster_.scheduler().now() / kMillisecond;
+    report.extra_turns = extra_turns_;
     report.hash = cluster_.trace().value();
     report.violations = cluster_.monitor().violations();
     // An open range has a zero byte, and a report is printed up to one.
@@ -379,6 +380,7 @@ class Simulation {
   across::Clients transactions_;
   Churn churn_;
   Nemesis nemesis_;
+  std::uint64_t extra_turns_ = 0;
   std::string missing_effort_;                              // when the clients stopped; empty if they had done enough
   std::set<std::pair<ReplicaId, OperationKind>> unserved_;  // of the liveness phase
   std::unique_ptr<Recorder> recorder_;                      // null: nobody asked for a page

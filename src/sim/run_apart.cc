@@ -175,8 +175,8 @@ std::string EncodeReport(const Report& report) {
   w.Put8(kReportVersion);
   for (const std::uint64_t number :
        {report.seed, report.members, std::uint64_t{report.unordered}, report.good, report.failed, report.unknown,
-        report.elections, report.crashes, report.changes, report.snapshots, report.faults, report.entries,
-        report.frames, report.tasks, report.simulated_ms, report.hash}) {
+        report.elections, report.crashes, report.changes, report.snapshots, report.extra_turns, report.faults,
+        report.entries, report.frames, report.tasks, report.simulated_ms, report.hash}) {
     w.PutVarint(number);
   }
   w.PutVarint(report.faults_by_kind.size());
@@ -205,8 +205,8 @@ bool DecodeReport(std::string_view encoded, Report* report) {
   std::uint64_t unordered = 0;
   for (std::uint64_t* number :
        {&report->seed, &report->members, &unordered, &report->good, &report->failed, &report->unknown,
-        &report->elections, &report->crashes, &report->changes, &report->snapshots, &report->faults, &report->entries,
-        &report->frames, &report->tasks, &report->simulated_ms, &report->hash}) {
+        &report->elections, &report->crashes, &report->changes, &report->snapshots, &report->extra_turns,
+        &report->faults, &report->entries, &report->frames, &report->tasks, &report->simulated_ms, &report->hash}) {
     *number = r.GetVarint();
   }
   report->unordered = unordered != 0;

@@ -219,7 +219,10 @@ class SeedRuns {
       std::printf("violated: probes (rare branches that no run reached)\n");
       return 1;
     }
-    if (tally_.violated() == 0) return 0;
+    if (tally_.violated() == 0) {
+      if (!tally_.TooManyNeededExtraTurns()) return 0;
+      last_ = "effort (over a quarter of the runs needed extra turns)";
+    }
     std::printf("%s\n",
                 options_.json ? ("{\"violated\":" + Quoted(last_) + "}").c_str() : ("violated: " + last_).c_str());
     return 1;

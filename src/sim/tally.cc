@@ -21,6 +21,7 @@ void PrintCounts(std::ostringstream& out, const char* what, const std::map<std::
 void Tally::Add(const Report& report) {
   ++runs_;
   violated_ += report.ok() ? 0 : 1;
+  extended_ += report.extra_turns == 0 ? 0 : 1;
   operations_ += report.good + report.failed + report.unknown;
   good_ += report.good;
   simulated_ms_ += report.simulated_ms;
@@ -55,7 +56,7 @@ std::string Tally::Describe(std::uint64_t wall_ns) const {
       << " s: per minute " << hours / minutes << " simulated hours, "
       << static_cast<std::uint64_t>(static_cast<double>(operations_) / minutes) << " operations\n"
       << "  " << elections_ << " elections, " << crashes_ << " crashes, " << changes_ << " member changes, "
-      << snapshots_ << " snapshots\n";
+      << snapshots_ << " snapshots; " << extended_ << " runs needed extra turns\n";
   PrintCounts(out, "  faults:", faults_);
   PrintCounts(out, "  scenarios:", scenarios_);
   const std::size_t known = ProbesKnown().size();

@@ -19,6 +19,8 @@ class Tally {
 
   std::uint64_t runs() const { return runs_; }
   std::uint64_t violated() const { return violated_; }
+  // One run that needed extra turns is bad luck. If many did, the server has become slow under faults.
+  bool TooManyNeededExtraTurns() const { return runs_ >= 20 && 4 * extended_ > runs_; }
   // For people; `wall_ns` is how long all of it took.
   std::string Describe(std::uint64_t wall_ns) const;
   // Rare branches of this protocol and the shared layers that no run reached; empty without probes in the build.
@@ -28,6 +30,7 @@ class Tally {
   const consensus::Protocol protocol_;
   std::uint64_t runs_ = 0;
   std::uint64_t violated_ = 0;
+  std::uint64_t extended_ = 0;
   std::uint64_t operations_ = 0;
   std::uint64_t good_ = 0;
   std::uint64_t simulated_ms_ = 0;
