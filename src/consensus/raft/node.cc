@@ -265,7 +265,7 @@ bool Node::HasReady() const {
   if (leader == nullptr) return false;
   if (CanStartRound(*leader)) return true;
   return std::any_of(leader->peers.begin(), leader->peers.end(), [&](const auto& peer) {
-    return CanSendAppend(*leader, peer.second) || OwesCommitNotice(peer.second) ||
+    return CanSendAppend(*leader, peer.first, peer.second) || OwesCommitNotice(peer.second) ||
            peer.second.WantsSnapshot(log_.snapshot_last());
   });
 }

@@ -190,7 +190,7 @@ class Node final : public Core {
   void MaybeCommit();
   void SendHeartbeats(Leader& leader);
   bool Gathers(const Leader& leader, const Progress& peer) const;
-  bool CanSendAppend(const Leader& leader, const Progress& peer) const;
+  bool CanSendAppend(const Leader& leader, ReplicaId to, const Progress& peer) const;
   bool OwesCommitNotice(const Progress& peer) const;
   void FlushAppends(Leader& leader, Ready* ready);
   void SendAppend(ReplicaId to, Progress& peer);

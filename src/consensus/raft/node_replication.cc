@@ -185,7 +185,10 @@ bool Node::Gathers(const Leader& leader, const Progress& peer) const {
          leader.uncommitted_bytes < options_.message_bytes_max;
 }
 
-bool Node::CanSendAppend(const Leader& leader, const Progress& peer) const {
+bool Node::CanSendAppend(const Leader& leader, ReplicaId to, const Progress& peer) const {
+  // A learner gets no entries until a quorum has one of this term. Otherwise, if this leader died, the learner could
+  // have the newest log. It cannot campaign, and would refuse its vote to a candidate whose log promotes it.
+  if (!OwnTermCommitted(leader) && !IsVoter(members(), to)) return false;
   if (peer.next() <= log_.snapshot_last() || !peer.WantsAppend(log_.last(), Limits())) return false;
   if (Gathers(leader, peer)) return false;
   return peer.probing() || !log_.IsCold(peer.next()) || !log_.loading();
@@ -199,7 +202,7 @@ void Node::FlushAppends(Leader& leader, Ready* ready) {
   bool loaded_in_use = false;
   for (auto& [id, peer] : leader.peers) {
     if (peer.WantsSnapshot(log_.snapshot_last())) AskForSnapshot(id, peer, log_.snapshot_last());
-    while (CanSendAppend(leader, peer)) {
+    while (CanSendAppend(leader, id, peer)) {
       if (!peer.probing() && log_.IsCold(peer.next())) {
         ready->load_log = log_.StartLoad(peer.next(), kLoadMessages * options_.message_bytes_max);
         break;

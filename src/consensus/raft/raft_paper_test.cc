@@ -704,6 +704,20 @@ TEST(RaftPaper6, ANewVoterIsALearnerThatHasCaughtUp) {
   EXPECT_EQ(node.failed().size(), 2u);
 }
 
+TEST(RaftPaper6, ALearnerGetsNoEntriesFromANewLeaderUntilAQuorumHasOneOfItsTerm) {
+  Subject node(3);
+  LeadWithLearner(node);
+  node.Restart();
+  node.Forget();
+  node.Elect();
+  node.Persist();
+  node.Tick(kHeartbeatTicks);
+  EXPECT_FALSE(node.Sent<AppendRequest>(2).empty());
+  EXPECT_TRUE(node.Sent<AppendRequest>(4).empty());
+  node.Acknowledge(2, 3);
+  EXPECT_FALSE(node.Sent<AppendRequest>(4).empty());
+}
+
 TEST(RaftPaper6, ALeaderThatIsNotInTheNewConfigurationStepsDownOnceThatIsCommitted) {
   Subject node(3);
   node.Elect();

@@ -180,6 +180,7 @@ class Node final : public Core {
   void DropSession(Leading& leading, ReplicaId peer);
 
   // ---- node_synchronization.cc
+  void BeginSyncsThatAreDue(Leading& leading);
   void BeginSync(ReplicaId to, Session& session);
   std::optional<Zxid> CommonPoint(const AckEpoch& history) const;
   std::optional<LogIndex> LastOfEpoch(Epoch epoch) const;

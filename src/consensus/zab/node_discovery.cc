@@ -81,7 +81,7 @@ void Node::HandleBody(Leading& leading, ReplicaId from, Session& session, const 
   if (session.stage != Stage::kPromising) return RestartSession(leading, from);
   session.stage = Stage::kPromised;
   session.history = ack;
-  if (leading.secured()) return BeginSync(from, session);
+  if (leading.secured()) return BeginSyncsThatAreDue(leading);
   const Zxid last{ack.runs.back().generation, ack.runs.back().last};
   const bool ignores = QUORATE_BUG(zab_ignores_current_epoch);
   const bool fresher = !ignores && ack.current != hard_.current ? ack.current > hard_.current : last > LastZxid();
@@ -103,9 +103,7 @@ void Node::TrySecure(Leading& leading) {
   hard_.current = leading.epoch;
   writes_.HardStateChanged();
   leading.own_ack = writes_.Barrier();
-  for (auto& [id, session] : leading.sessions) {
-    if (session.stage == Stage::kPromised) BeginSync(id, session);
-  }
+  BeginSyncsThatAreDue(leading);
 }
 
 }  // namespace quorate::consensus::zab

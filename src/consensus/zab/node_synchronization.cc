@@ -37,6 +37,14 @@ std::optional<Zxid> Node::CommonPoint(const AckEpoch& history) const {
   return std::nullopt;
 }
 
+// A learner waits until a quorum has accepted the epoch. Otherwise, if this leader died, the learner could have the
+// freshest history. It cannot be elected, and would make a leader whose log promotes it give up in every election.
+void Node::BeginSyncsThatAreDue(Leading& leading) {
+  for (auto& [id, session] : leading.sessions) {
+    if (session.stage == Stage::kPromised && (leading.established() || IsVoter(members(), id))) BeginSync(id, session);
+  }
+}
+
 void Node::BeginSync(ReplicaId to, Session& session) {
   Leading& leading = std::get<Leading>(role_);
   session.stage = Stage::kSyncing;
@@ -90,6 +98,7 @@ void Node::TryEstablish(Leading& leading) {
   leading.progress = Progress::kEstablished;
   leading.caught_up_from = leading.history_end;
   leading.quorum_elapsed = 0;
+  BeginSyncsThatAreDue(leading);
   AdvanceCommit(leading, leading.history_end);
 }
 

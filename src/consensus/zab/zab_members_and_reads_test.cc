@@ -40,6 +40,19 @@ TEST(ZabLearner, ItIsSentWhatIsCommittedAndNothingBefore) {
   EXPECT_EQ(one.Body<Inform>(4).entries.size(), 1u);
 }
 
+TEST(ZabLearner, ItIsSynchronizedOnlyAfterAQuorumHasAcceptedTheEpoch) {
+  Replica one(Cluster::Given());
+  one.Elect({2, 3});
+  for (const std::uint64_t peer : {2, 4}) one.Hear(peer, 0, 1, CEpoch{});
+  one.Persist();
+  for (const std::uint64_t peer : {2, 4}) one.Hear(peer, 1, 1, EmptyHistory());
+  one.Persist();
+  EXPECT_NE(one.Last<NewLeader>(2), nullptr);
+  EXPECT_EQ(one.Last<NewLeader>(4), nullptr);
+  one.Hear(2, 1, 1, AckLeader{});
+  EXPECT_NE(one.Last<NewLeader>(4), nullptr);
+}
+
 TEST(ZabLearner, WhatItIsInformedOfIsCommitted) {
   Options options = Cluster::Given();
   options.self = ReplicaId(4);
