@@ -331,12 +331,14 @@ Status LogImpl::WriteIdentityNow(env::Disk& disk) {
 Status LogImpl::WriteNow(Write write) {
   for (;;) {
     const Result<Room> room = MakeRoom(write);
-    if (!room.ok() && room.status().code() != StatusCode::kResourceExhausted) return room.status();
-    if (room.ok() && *room == Room::kHere) break;
-    if (room.ok() && *room == Room::kAfterMark) {
-      RETURN_IF_ERROR(WriteNow(EmptyWrite(0)));
-    } else if (Status prepared = segments_.PrepareNextNow(); !prepared.ok()) {
-      return prepared;
+    if (!room.ok()) {
+      // The current segment has to grow, so another segment would not help. The space of the reserve may.
+      if (room.status().code() != StatusCode::kResourceExhausted || !segments_.has_reserve()) return room.status();
+      RETURN_IF_ERROR(segments_.GiveUpReserve());
+    } else if (*room == Room::kHere) {
+      break;
+    } else {
+      RETURN_IF_ERROR(*room == Room::kAfterMark ? WriteNow(EmptyWrite(0)) : segments_.PrepareNextNow());
     }
   }
   const std::string bytes = Assemble(&write);

@@ -307,6 +307,22 @@ TEST(FullDisk, AStartLosesNothingAndWorksAtTheLatestWhenThereIsRoom) {
   }
 }
 
+TEST_F(ReleaseTest, AStartThatMustExtendASegmentOnAFullDiskUsesTheReserveAndThenNamesTheCause) {
+  Open();
+  const std::string hard_state(3'000, 'h');  // Each segment repeats it, and has to grow for that.
+  log_->Submit(kGroup, MakeBatch(1, {PutEntry{MakeEntry(1, "kept")}}, hard_state), [] {});
+  executor_.RunDue();
+  log_.reset();
+  disk_.SetCapacity(disk_.used());
+  Status status;
+  for (int starts = 0; starts < 1'000 && status.ok(); ++starts) status = Log::Open(disk_, executor_, options_).status();
+  EXPECT_EQ(status.code(), StatusCode::kResourceExhausted) << status.message();
+  EXPECT_FALSE(disk_.Exists("wal/reserve"));
+  disk_.SetCapacity(0);
+  Open();
+  EXPECT_EQ(log_->TakeRecovered(kGroup).log.size(), 1u);
+}
+
 TEST_F(ReleaseTest, ReleasedSegmentsAreKeptForAsLongAsAskedAndReadBackAsOneHistory) {
   options_.retention_ns = 3'600 * kSecond;
   Open();
