@@ -1,0 +1,203 @@
+// One Raft node under test, driven by hand. Its peers are messages, and its disk finishes when the test says so.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "consensus/core.h"
+#include "consensus/raft/messages.h"
+
+namespace quorate::consensus::raft {
+
+inline constexpr std::uint64_t kElectionTicks = 10;
+inline constexpr std::uint64_t kHeartbeatTicks = 2;
+
+inline Entry MakeEntry(std::uint64_t index, std::uint64_t term) {
+  return {LogIndex(index), {term, ReplicaId()}, EntryKind::kCommand, {}, Bytes(std::to_string(index))};
+}
+inline std::vector<Entry> MakeLog(const std::vector<std::uint64_t>& terms) {
+  std::vector<Entry> log;
+  for (const std::uint64_t term : terms) log.push_back(MakeEntry(log.size() + 1, term));
+  return log;
+}
+
+// Node 1 of a cluster, with a disk that finishes when told.
+class Subject {
+ public:
+  explicit Subject(std::uint64_t members, std::uint64_t term = 0, std::vector<std::uint64_t> log_terms = {},
+                   ReplicaId vote = ReplicaId(), std::uint64_t seed = 1, bool lease_reads = false) {
+    options_.self = ReplicaId(1);
+    options_.election_ticks = kElectionTicks;
+    options_.heartbeat_ticks = kHeartbeatTicks;
+    options_.seed = seed;
+    options_.lease_reads = lease_reads;
+    for (std::uint64_t id = 1; id <= members; ++id) options_.initial.voters.push_back(ReplicaId(id));
+    Recovered recovered;
+    if (term > 0) {
+      recovered.hard_state = EncodeHardState({Term(term), vote, LogIndex(), Life(1), options_.initial});
+      recovered.log = MakeLog(log_terms);
+      log_ = recovered.log;
+    }
+    Boot(std::move(recovered));
+  }
+
+  void Step(Event event) {
+    core_->Step(std::move(event));
+    core_->CheckInvariants();
+    while (core_->HasReady()) Take();
+  }
+  void Hear(std::uint64_t from, std::uint64_t term, Body body) {
+    Step(Receive{ReplicaId(from), LinkId(1), EncodeMessage({Term(term), std::move(body)})});
+  }
+  void Tick(std::uint64_t count) {
+    for (; count > 0; --count) Step(consensus::Tick{});
+  }
+  void Persist() {
+    if (written_ > persisted_) {
+      persisted_ = written_;
+      Step(Persisted{written_});
+    }
+  }
+  void Propose(const std::string& text) { Step(consensus::Propose{{ReplicaId(1), Incarnation(1), {}}, Bytes(text)}); }
+  // Crash and restart with what was durable, which is everything here.
+  void Restart() {
+    Persist();
+    Boot({EncodeHardState(hard_state_), snapshot_, log_, snapshot_.last});
+  }
+  // Another answers that it has everything up to `match`.
+  void Acknowledge(std::uint64_t from, std::uint64_t match) { Hear(from, term(), AppendReply{LogIndex(match)}); }
+  void Change(std::vector<ReplicaId> voters, std::vector<ReplicaId> learners = {}) {
+    const Origin origin{ReplicaId(9), Incarnation(1), ProposalId(++changes_)};
+    Step(ChangeMembers{origin, {std::move(voters), {}, std::move(learners)}});
+  }
+  // What is decided is executed, and the log up to `index` is released.
+  void Release(std::uint64_t index) {
+    Step(Applied{LogIndex(index)});
+    Step(SnapshotTaken{core_->MetaAt(LogIndex(index))});
+  }
+  Core& core() { return *core_; }
+
+  // Pre-vote and election in which everybody agrees: node 1 leads afterwards.
+  void Elect() {
+    while (role() != Role::kCandidate) Tick(1);
+    for (const ReplicaId peer : Peers()) Hear(peer.value, term() + 1, VoteReply{true, true});
+    Persist();
+    for (const ReplicaId peer : Peers()) Hear(peer.value, term(), VoteReply{false, true});
+    ASSERT_EQ(role(), Role::kLeader);
+  }
+  std::vector<ReplicaId> Peers() const {
+    std::vector<ReplicaId> peers;
+    std::copy_if(options_.initial.voters.begin(), options_.initial.voters.end(), std::back_inserter(peers),
+                 [this](ReplicaId id) { return id != options_.self; });
+    return peers;
+  }
+
+  // The messages of one kind since the last call of Forget, with whom they went to.
+  template <class Kind>
+  std::vector<Kind> Sent(std::uint64_t to = 0) const {
+    std::vector<Kind> found;
+    for (const Outbound& out : outbound_) {
+      if (to != 0 && out.to != ReplicaId(to)) continue;
+      const Message message = DecodeMessage(out.payload).value();
+      if (const auto* body = std::get_if<Kind>(&message.body)) found.push_back(*body);
+    }
+    return found;
+  }
+  // The batch that the latest message had to wait for.
+  PersistSeq LatestAfter() const { return outbound_.back().after; }
+  Term LatestTerm() const { return DecodeMessage(outbound_.back().payload)->term; }
+  void Forget() {
+    outbound_.clear();
+    decided_.clear();
+    reads_.clear();
+  }
+
+  Role role() const { return leadership_.role; }
+  std::uint64_t term() const { return leadership_.ballot.number; }
+  const Leadership& leadership() const { return leadership_; }
+  const HardState& hard_state() const { return hard_state_; }
+  const std::vector<Entry>& log() const { return log_; }
+  const std::vector<ReplicaId>& forgetful() const { return forgetful_; }
+  std::vector<std::uint64_t> LogTerms() const {
+    std::vector<std::uint64_t> terms;
+    for (const Entry& entry : log_) terms.push_back(entry.ballot.number);
+    return terms;
+  }
+  std::vector<std::uint64_t> Decided() const {
+    std::vector<std::uint64_t> indices;
+    for (const Entry& entry : decided_) indices.push_back(entry.index.value);
+    return indices;
+  }
+  const std::vector<std::pair<ReadId, LogIndex>>& reads() const { return reads_; }
+  const std::vector<Failed>& failed() const { return failed_; }
+  const std::vector<Entry>& decided() const { return decided_; }
+  const Membership& members() const { return members_; }
+  const SnapshotMeta& snapshot() const { return snapshot_; }
+  bool installed_with_hard_state() const { return installed_with_hard_state_; }
+  const std::vector<std::uint64_t>& snapshots_wanted() const { return snapshots_wanted_; }
+  PersistSeq written() const { return written_; }
+  bool wrote_without_sync() const { return wrote_without_sync_; }
+
+ private:
+  void Boot(Recovered recovered) {
+    Result<std::unique_ptr<Core>> made = MakeCore(Protocol::kRaft, options_, std::move(recovered));
+    ASSERT_TRUE(made.ok()) << made.status().message();
+    core_ = std::move(made).value();
+    written_ = persisted_ = PersistSeq();
+    leadership_ = Leadership();
+    while (core_->HasReady()) Take();
+    Persist();
+  }
+  void Take() {
+    Ready ready = core_->TakeReady();
+    if (ready.write) {
+      written_ = ready.write->seq;
+      wrote_without_sync_ = !ready.write->sync;
+      if (ready.write->hard_state) hard_state_ = DecodeHardState(*ready.write->hard_state).value();
+      for (const LogOp& op : ready.write->ops) {
+        if (const auto* put = std::get_if<PutEntry>(&op)) {
+          log_.push_back(put->entry);
+        } else if (const auto* install = std::get_if<InstallSnapshot>(&op)) {
+          snapshot_ = install->meta;
+          installed_with_hard_state_ = ready.write->hard_state.has_value();
+          log_.clear();
+        } else {
+          log_.resize(std::get<TruncateAfter>(op).last_kept.value - snapshot_.last.value);
+        }
+      }
+    }
+    if (ready.leadership) leadership_ = *ready.leadership;
+    if (ready.membership) members_ = *ready.membership;
+    for (const SendSnapshot& send : ready.send_snapshot) snapshots_wanted_.push_back(send.to.value);
+    forgetful_.insert(forgetful_.end(), ready.forgetful.begin(), ready.forgetful.end());
+    if (ready.load_log) Step(LogLoaded{ready.load_log->first, {}});
+    std::move(ready.outbound.begin(), ready.outbound.end(), std::back_inserter(outbound_));
+    std::move(ready.decided.begin(), ready.decided.end(), std::back_inserter(decided_));
+    reads_.insert(reads_.end(), ready.reads.begin(), ready.reads.end());
+    failed_.insert(failed_.end(), ready.failed.begin(), ready.failed.end());
+  }
+
+  Options options_;
+  std::unique_ptr<Core> core_;
+  PersistSeq written_, persisted_;
+  HardState hard_state_;
+  std::vector<Entry> log_;  // as written
+  SnapshotMeta snapshot_;
+  bool installed_with_hard_state_ = false;
+  Leadership leadership_;
+  Membership members_;
+  std::vector<std::uint64_t> snapshots_wanted_;
+  std::vector<ReplicaId> forgetful_;
+  std::uint64_t changes_ = 0;
+  std::vector<Outbound> outbound_;
+  std::vector<Entry> decided_;
+  std::vector<std::pair<ReadId, LogIndex>> reads_;
+  std::vector<Failed> failed_;
+  bool wrote_without_sync_ = false;
+};
+
+}  // namespace quorate::consensus::raft
