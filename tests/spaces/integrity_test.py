@@ -216,7 +216,8 @@ def a_snapshot_whose_rows_lack_its_state_hash_is_not_saved():
             pieces = [snapshot[at:at + 100] for at in range(0, len(snapshot), 100)]
             replies = [b"\x1a" + bytes([len(piece)]) + piece for piece in pieces]  # SnapshotResponse.blob
             methods = {"Snapshot": grpc.unary_stream_rpc_method_handler(lambda request, context: iter(replies))}
-            server = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler("etcdserverpb.Maintenance", methods)])
+            service = grpc.method_handlers_generic_handler("etcdserverpb.Maintenance", methods)
+            server = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [service])
             address = f"127.0.0.1:{free_ports(1)[0]}"
             server.add_insecure_port(address)
             server.start()
