@@ -13,7 +13,7 @@
 namespace quorate::consensus::raft {
 namespace {
 
-Entry MakeEntry(std::uint64_t index, std::uint64_t term, std::string payload) {
+Entry EntryWith(std::uint64_t index, std::uint64_t term, std::string payload) {
   return {LogIndex(index),
           {term, ReplicaId()},
           EntryKind::kCommand,
@@ -25,7 +25,7 @@ std::vector<Message> OneOfEach() {
   return {
       {Term(4), VoteRequest{true, Campaign::kRefused, LogIndex(9), Term(3)}},
       {Term(4), VoteReply{true, true}},
-      {Term(4), AppendRequest{LogIndex(5), Term(2), LogIndex(4), {MakeEntry(6, 2, "x"), MakeEntry(7, 4, "")}}},
+      {Term(4), AppendRequest{LogIndex(5), Term(2), LogIndex(4), {EntryWith(6, 2, "x"), EntryWith(7, 4, "")}}},
       {Term(4), AppendReply{LogIndex(300)}},
       {Term(4), AppendReject{LogIndex(8), LogIndex(7), Term(3)}},
       {Term(4), Heartbeat{LogIndex(5), ReadRound(6), LogIndex(7)}},
@@ -52,7 +52,7 @@ TEST(RaftMessages, TheFormatIsFixed) {
   EXPECT_EQ(Hex(EncodeMessage({Term(4), VoteRequest{true, Campaign::kRefused, LogIndex(9), Term(3)}})),
             "010104"
             "01030903");
-  EXPECT_EQ(Hex(EncodeMessage({Term(4), AppendRequest{LogIndex(5), Term(2), LogIndex(4), {MakeEntry(6, 2, "x")}}})),
+  EXPECT_EQ(Hex(EncodeMessage({Term(4), AppendRequest{LogIndex(5), Term(2), LogIndex(4), {EntryWith(6, 2, "x")}}})),
             "010304"
             "05020401"
             "09"
@@ -90,7 +90,7 @@ TEST(RaftMessages, AChangeOfMembersSurvivesAndAnIllegalOneIsRefused) {
   EXPECT_EQ(DecodeChange(EncodeChange({{{ReplicaId(2), ReplicaId(1)}, {}, {}}, {}})), std::nullopt) << "not sorted";
   EXPECT_EQ(DecodeChange(EncodeChange({{{ReplicaId(0)}, {}, {}}, {}})), std::nullopt);
   EXPECT_EQ(DecodeChange(EncodeChange({{some, {}, {}}, joint.origin})), std::nullopt) << "the entry has the origin";
-  Entry bad = MakeEntry(6, 2, "junk");
+  Entry bad = EntryWith(6, 2, "junk");
   bad.kind = EntryKind::kMembership;
   EXPECT_FALSE(DecodeMessage(EncodeMessage({Term(4), AppendRequest{LogIndex(5), Term(2), LogIndex(4), {bad}}})));
 }
@@ -140,10 +140,10 @@ TEST(RaftMessages, GarbageIsRefusedOrHarmless) {
 
 TEST(RaftMessages, AnAppendWithFallingOrFutureTermsIsRefused) {
   const auto decode = [](Message message) { return DecodeMessage(EncodeMessage(message)); };
-  EXPECT_FALSE(decode({Term(3), AppendRequest{LogIndex(1), Term(2), {}, {MakeEntry(2, 1, "x")}}}));
-  EXPECT_FALSE(decode({Term(3), AppendRequest{LogIndex(1), Term(1), {}, {MakeEntry(2, 4, "x")}}}));
+  EXPECT_FALSE(decode({Term(3), AppendRequest{LogIndex(1), Term(2), {}, {EntryWith(2, 1, "x")}}}));
+  EXPECT_FALSE(decode({Term(3), AppendRequest{LogIndex(1), Term(1), {}, {EntryWith(2, 4, "x")}}}));
   EXPECT_FALSE(decode({Term(3), AppendRequest{LogIndex(1), Term(4), {}, {}}}));
-  EXPECT_FALSE(decode({Term(3), AppendRequest{LogIndex(UINT64_MAX), Term(1), {}, {MakeEntry(2, 3, "x")}}}));
+  EXPECT_FALSE(decode({Term(3), AppendRequest{LogIndex(UINT64_MAX), Term(1), {}, {EntryWith(2, 3, "x")}}}));
 }
 
 }  // namespace
