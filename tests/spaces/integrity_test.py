@@ -113,7 +113,7 @@ def a_member_that_a_majority_contradicts_is_quarantined_until_it_is_rebuilt():
         start(fleet, [victim])
         fleet.wait_healthy()
         assert subprocess.run(["curl", "-sf", f"http://{victim.consul}/v1/kv/key?raw"], capture_output=True, text=True).stdout == "right"
-        wait_for("all to agree", lambda: [member.status()["state"] for member in fleet.members] == ["agrees"] * 3)
+        wait_for("all to agree", lambda: [member.status().get("state") for member in fleet.members] == ["agrees"] * 3)
         assert not doctor(fleet) and (victim.data_dir / "keyspace.diverged/db").exists()
 
 
@@ -148,7 +148,7 @@ def check_rebuild_of_a_diverged_and_damaged_replica(space):
         start(fleet, [victim])
         assert victim.process.wait(PATIENCE_SECONDS) != 0 and "the keyspace is damaged" in victim.log_text()
         start(fleet, [victim])
-        wait_for("all to agree", lambda: [member.status()["state"] for member in fleet.members] == ["agrees"] * 3)
+        wait_for("all to agree", lambda: [member.status().get("state") for member in fleet.members] == ["agrees"] * 3)
         if space:
             fleet.wait_serving(space, on=["n1", "n2", "n3"])
         assert fleet.get(space, "key", at=victim).startswith("right") and (victim.data_dir / "keyspace.damaged-1/db").exists()
@@ -167,7 +167,7 @@ def without_a_majority_a_difference_is_only_reported():
         finding, = wait_for("the finding", lambda: doctor(fleet))
         assert finding["severity"] == "critical" and "all still serve" in finding["what"], finding
         for member in fleet.members:
-            wait_for("its report", lambda: member.status()["state"] == "differs")
+            wait_for("its report", lambda: member.status().get("state") == "differs")
             assert member.metric("quorate_replicas_quarantined") == 0 and member.metric("quorate_replicas_differing") == 1
             fleet.put(None, "still", "served", at=member)
 
@@ -176,7 +176,7 @@ def the_finding_ends_when_the_differing_replica_is_removed():
     with Fleet(2) as fleet:
         fleet.create("shop", "--copies", "2")
         start(fleet, [diverge(fleet, "shop", lambda fleet, value: fleet.put("shop", "key", value))])
-        wait_for("the finding", lambda: fleet.members[0].status()["state"] == "differs")
+        wait_for("the finding", lambda: fleet.members[0].status().get("state") == "differs")
         fleet.quorate("space", "update", "shop", "--copies", "1", "--on", "n1")
         wait_for("the finding to end", lambda: not doctor(fleet))
 
