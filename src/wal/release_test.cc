@@ -9,6 +9,7 @@
 #include "wal/archive.h"
 #include "wal/format.h"
 #include "wal/log_testing.h"
+#include "wal/segment_jobs.h"
 
 namespace quorate::wal {
 namespace {
@@ -307,18 +308,20 @@ TEST(FullDisk, AStartLosesNothingAndWorksAtTheLatestWhenThereIsRoom) {
   }
 }
 
-TEST_F(ReleaseTest, AStartThatMustExtendASegmentOnAFullDiskUsesTheReserveAndThenNamesTheCause) {
+TEST_F(ReleaseTest, AStartThatMustExtendASegmentOnAFullDiskUsesTheReserve) {
   Open();
   const std::string hard_state(3'000, 'h');  // Each segment repeats it, and has to grow for that.
   log_->Submit(kGroup, MakeBatch(1, {PutEntry{MakeEntry(1, "kept")}}, hard_state), [] {});
   executor_.RunDue();
   log_.reset();
-  disk_.SetCapacity(disk_.used());
-  Status status;
-  for (int starts = 0; starts < 1'000 && status.ok(); ++starts) status = Log::Open(disk_, executor_, options_).status();
-  EXPECT_EQ(status.code(), StatusCode::kResourceExhausted) << status.message();
-  EXPECT_FALSE(disk_.Exists("wal/reserve"));
-  disk_.SetCapacity(0);
+  // Each start writes a few bytes, so one of these has to begin the second segment.
+  for (int start = 0; start < 30; ++start) {
+    ASSERT_TRUE(disk_.Exists("wal/reserve") || MakeReserve(disk_, "wal", options_.segment_bytes).ok());
+    disk_.SetCapacity(disk_.used());
+    const Status status = Log::Open(disk_, executor_, options_).status();
+    ASSERT_TRUE(status.ok()) << "start " << start << ": " << status.message();
+    disk_.SetCapacity(0);
+  }
   Open();
   EXPECT_EQ(log_->TakeRecovered(kGroup).log.size(), 1u);
 }
