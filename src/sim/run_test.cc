@@ -14,6 +14,7 @@
 #include "sim/nemesis.h"
 #include "sim/pinned.h"
 #include "sim/protocols.h"
+#include "sim/tally.h"
 
 namespace quorate::sim {
 namespace {
@@ -127,6 +128,19 @@ TEST(Run, ReportsSurviveTheirEncoding) {
   ASSERT_TRUE(DecodeReport(EncodeReport(report), &decoded));
   EXPECT_EQ(EncodeReport(decoded), EncodeReport(report));
   EXPECT_FALSE(DecodeReport("garbage", &decoded));
+}
+
+TEST(Run, ARangeFailsIfOverAQuarterOfItsRunsNeededExtraTurns) {
+  const Report slow = RunSeedApart(
+      Pinned({.name = "", .protocol = consensus::Protocol::kRaft, .seed = 63, .scenario = "zookeeper", .note = ""}));
+  const auto fails = [&slow](int extended, int runs) {
+    Tally tally(consensus::Protocol::kRaft);
+    for (int run = 0; run < runs; ++run) tally.Add(run < extended ? slow : Report());
+    return tally.TooManyNeededExtraTurns();
+  };
+  EXPECT_FALSE(fails(5, 20));
+  EXPECT_TRUE(fails(6, 20));
+  EXPECT_FALSE(fails(19, 19));
 }
 
 TEST(Run, SeedsThatOnceFailedPass) {
