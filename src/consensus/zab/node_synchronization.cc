@@ -37,7 +37,7 @@ std::optional<Zxid> Node::CommonPoint(const AckEpoch& history) const {
   return std::nullopt;
 }
 
-// A learner waits until a quorum has accepted the epoch. Otherwise, if this leader died, the learner could have the
+// A learner waits until a quorum has acknowledged NEWLEADER. Otherwise, if this leader died, the learner could have the
 // freshest history. It cannot be elected, and would make a leader whose log promotes it give up in every election.
 void Node::BeginSyncsThatAreDue(Leading& leading) {
   for (auto& [id, session] : leading.sessions) {

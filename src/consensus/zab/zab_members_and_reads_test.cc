@@ -40,7 +40,7 @@ TEST(ZabLearner, ItIsSentWhatIsCommittedAndNothingBefore) {
   EXPECT_EQ(one.Body<Inform>(4).entries.size(), 1u);
 }
 
-TEST(ZabLearner, ItIsSynchronizedOnlyAfterAQuorumHasAcceptedTheEpoch) {
+TEST(ZabLearner, ItIsSynchronizedOnlyAfterAQuorumHasAcknowledgedNewLeader) {
   Replica one(Cluster::Given());
   one.Elect({2, 3});
   for (const std::uint64_t peer : {2, 4}) one.Hear(peer, 0, 1, CEpoch{});
