@@ -323,8 +323,8 @@ class Simulation {
            (nemesis_.faults() >= kFaultsMin || !options_.skipped.empty());
   }
 
-  // A run that hardly did anything proves nothing. One that was refused most of the time, as small memories and slow
-  // flushes do for good, but got enough done all the same, does.
+  // Returns a description of the shortfall, or an empty string if the run has done enough to prove anything. A run in
+  // which most operations were refused still counts if enough of them succeeded.
   std::string MissingEffort() {
     const std::uint64_t good = GoodOperations(), asked = workload_.history().size();
     if (IsEnough(good, asked) || (good >= kGoodMin && IsEnough(asked, asked))) return "";

@@ -50,7 +50,7 @@ struct Report {
   std::uint64_t frames = 0;
   std::uint64_t tasks = 0;
   std::uint64_t simulated_ms = 0;
-  std::uint64_t extra_turns = 0;    // with fast flushes, because it had done too little
+  std::uint64_t extra_turns = 0;    // recovery periods added because too few operations had succeeded
   std::uint64_t hash = 0;           // of everything that happened: equal when the seed is run again
   std::vector<std::string> probes;  // of base/probe.h that were reached
   std::vector<Violation> violations;

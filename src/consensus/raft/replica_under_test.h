@@ -63,25 +63,25 @@ class Subject {
     }
   }
   void Propose(const std::string& text) { Step(consensus::Propose{{ReplicaId(1), Incarnation(1), {}}, Bytes(text)}); }
-  // Crash and restart with what was durable, which is everything here.
+  // Makes all pending writes durable, then restarts the node from them.
   void Restart() {
     Persist();
     Boot({EncodeHardState(hard_state_), snapshot_, log_, snapshot_.last});
   }
-  // Another answers that it has everything up to `match`.
+  // Delivers a reply in which peer `from` acknowledges the entries up to `match`.
   void Acknowledge(std::uint64_t from, std::uint64_t match) { Hear(from, term(), AppendReply{LogIndex(match)}); }
   void Change(std::vector<ReplicaId> voters, std::vector<ReplicaId> learners = {}) {
     const Origin origin{ReplicaId(9), Incarnation(1), ProposalId(++changes_)};
     Step(ChangeMembers{origin, {std::move(voters), {}, std::move(learners)}});
   }
-  // What is decided is executed, and the log up to `index` is released.
+  // Reports the entries up to `index` as applied, and releases them from the log.
   void Release(std::uint64_t index) {
     Step(Applied{LogIndex(index)});
     Step(SnapshotTaken{core_->MetaAt(LogIndex(index))});
   }
   Core& core() { return *core_; }
 
-  // Pre-vote and election in which everybody agrees: node 1 leads afterwards.
+  // Makes node 1 the leader: every peer grants its pre-vote and its vote.
   void Elect() {
     while (role() != Role::kCandidate) Tick(1);
     for (const ReplicaId peer : Peers()) Hear(peer.value, term() + 1, VoteReply{true, true});
@@ -96,7 +96,7 @@ class Subject {
     return peers;
   }
 
-  // The messages of one kind since the last call of Forget, with whom they went to.
+  // Returns the messages of one kind sent since the last call of Forget, to peer `to` or, if that is 0, to any peer.
   template <class Kind>
   std::vector<Kind> Sent(std::uint64_t to = 0) const {
     std::vector<Kind> found;

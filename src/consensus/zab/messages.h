@@ -60,7 +60,7 @@ struct Notification {
   bool established = false;  // leading, and a quorum has acknowledged NEWLEADER
   std::uint64_t round = 0;   // the sender's logical clock
   Vote vote;
-  Zxid config;  // the entry of the membership that the sender goes by, or the start of its log if that is later
+  Zxid config;  // of the sender's latest configuration entry, or of the start of its log if that is later
   friend bool operator==(const Notification&, const Notification&) = default;
 };
 

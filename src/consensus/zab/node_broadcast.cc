@@ -87,7 +87,7 @@ bool Node::TakesProposals(ReplicaId replica) const {
   return IsVoter(members(), replica) || !std::binary_search(all.begin(), all.end(), replica);
 }
 
-// The last entry that may be sent now. A learner gets only what is committed, as the initial history is by then.
+// Returns the last entry that may be sent now. A learner gets only committed entries.
 LogIndex Node::StreamEnd(const Leading& leading, ReplicaId to, const Session& session) const {
   if (QUORATE_BUG(zab_propose_skips_syncing) && session.stage == Stage::kSynced) return session.next.Prev();
   if (TakesProposals(to) || QUORATE_BUG(zab_observer_told_before_commit)) return log_.last();

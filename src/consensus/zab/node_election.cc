@@ -148,11 +148,12 @@ void Node::HandleLooking(ReplicaId from, const Notification& heard) {
 void Node::HandleSettled(ReplicaId from, const Notification& heard) {
   if (std::holds_alternative<Looking>(role_)) {
     Notification word = heard;
-    // One that knows a newer configuration, or of whose voters this member is none, has the only word there is.
-    // The same holds for the leader that this member voted for, if their configurations may differ: that leader's
-    // quorum need not be one in this member's configuration. Following too early is safe, because discovery decides.
-    const bool has_own_quorum = election_.vote().leader == from && heard.config != ConfigZxid();
-    word.established = heard.established || !MayLead() || heard.config > ConfigZxid() || has_own_quorum;
+    // The leader's quorum may not be a quorum in this member's configuration. This member therefore trusts the leader's
+    // claim if it cannot lead itself, if the leader's configuration is newer, or if it voted for a leader whose
+    // configuration differs. Following too early is safe, because discovery verifies the quorum.
+    const bool voted_for_sender = election_.vote().leader == from;
+    const bool config_may_be_stale = voted_for_sender ? heard.config != ConfigZxid() : heard.config > ConfigZxid();
+    word.established = heard.established || !MayLead() || config_may_be_stale;
     election_.OnSettled(from, word);
     return Conclude();
   }
