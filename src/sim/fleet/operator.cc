@@ -1,6 +1,7 @@
 #include "sim/fleet/operator.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "sim/fleet/fleet_life.h"
 
@@ -13,6 +14,33 @@ std::string NodeName(ReplicaId node_or_copy) {
   return Numbered("n", coord::SeatOf(node_or_copy).value);
 }
 
+Member& NodeOf(Cluster& cluster, ReplicaId replica) {
+  return cluster.member(ReplicaId(coord::SeatOf(replica).value));
+}
+
+bool IsRemoved(Cluster& cluster, ReplicaId replica) {
+  return NodeOf(cluster, replica).standing() >= Standing::kRemoved;
+}
+
+std::optional<replica::GroupStatus> StatusOf(Cluster& cluster, GroupId group, ReplicaId replica) {
+  Member& node = NodeOf(cluster, replica);
+  const fleet::Copy* copy = node.running() ? node.spaces().fleet().copies().Find(group) : nullptr;
+  if (copy == nullptr || copy->spec().self != replica) return std::nullopt;
+  return copy->HostOfAHaltedNode().group().status();
+}
+
+// A voter whose keyspace was damaged needs a snapshot from a voter that has reached the start of its log. Returns
+// whether every such voter has been removed.
+bool CannotBeRebuilt(Cluster& cluster, GroupId group, ReplicaId voter, const std::vector<ReplicaId>& voters) {
+  const std::optional<replica::GroupStatus> damaged = StatusOf(cluster, group, voter);
+  if (!damaged || !damaged->installing || !NodeOf(cluster, voter).damaged()) return false;
+  return std::ranges::all_of(voters, [&](ReplicaId other) {
+    if (other == voter || IsRemoved(cluster, other)) return true;
+    const std::optional<replica::GroupStatus> status = StatusOf(cluster, group, other);
+    return status && status->commit.Next() < damaged->log_first;
+  });
+}
+
 }  // namespace
 
 void Operator::Turn() {
@@ -23,11 +51,12 @@ void Operator::Turn() {
 
 // By what is decided, and by what any copy takes to be in force.
 bool Operator::IsLost(const SpaceMonitors::Watched& space) const {
-  const auto lost = [this](const std::vector<ReplicaId>& voters) {
-    const auto gone = std::ranges::count_if(voters, [this](ReplicaId copy) {
-      return cluster_.member(ReplicaId(coord::SeatOf(copy).value)).standing() >= Standing::kRemoved;
+  const auto lost = [&](const std::vector<ReplicaId>& voters) {
+    const auto is_removed = [this](ReplicaId voter) { return IsRemoved(cluster_, voter); };
+    const auto gone = std::ranges::count_if(voters, [&](ReplicaId voter) {
+      return is_removed(voter) || CannotBeRebuilt(cluster_, space.row.group, voter, voters);
     });
-    return gone != 0 && 2 * gone >= std::ssize(voters);
+    return std::ranges::any_of(voters, is_removed) && 2 * gone >= std::ssize(voters);
   };
   std::vector<consensus::Membership> views{space.monitor->members()};
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
