@@ -358,7 +358,6 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (snapshots_ != nullptr) snapshots_->OnLeadership(leadership);
     if (!other_term) return;
     busy_peers_.OnNewLeadership();
-    if (leadership.leader == options_.core.self) ++terms_led_;
     dispatch_.grace_ends_ns = env_.clock.MonotonicNs() + options_.core.election_ticks * options_.tick_ns;
     dispatch_.leader_silent_ticks = 0;
     if (!graceful) proposals_.FailAllSent(Fate::kLeaderLost);
@@ -667,11 +666,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     ReleaseLog();
   }
 
-  // Each term picks another voter, so that two quarantined members cannot pass leadership back and forth.
+  // Each attempt picks another voter: one may be unable to take over, or be quarantined too and pass leadership back.
   void TransferFromQuarantine() {
     std::vector<ReplicaId> voters = standing_.in_force.voters;
     std::erase_if(voters, [this](ReplicaId voter) { return voter == options_.core.self || !driver_.linked(voter); });
-    if (!voters.empty()) driver_.Step(consensus::TransferLeadership{voters[terms_led_ % voters.size()]});
+    if (!voters.empty()) driver_.Step(consensus::TransferLeadership{voters[++transfer_attempts_ % voters.size()]});
   }
 
   const GroupOptions options_;
@@ -690,7 +689,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   LogIndex applied_seen_;
   HashHistory hashes_;
   bool quarantined_ = false;
-  std::uint64_t terms_led_ = 0;
+  std::uint64_t transfer_attempts_ = 0;
   std::uint64_t messages_dropped_ = 0;
   std::uint64_t read_barriers_ = 0;
   std::uint64_t ticks_unswept_ = 0;

@@ -643,6 +643,22 @@ TEST_F(GroupTest, ALostKeyspaceIsFilledFromTheLeaderAlthoughTheLogIsGood) {
   EXPECT_EQ(victim.group().status().snapshots_installed, 1u);
 }
 
+TEST_F(GroupTest, QuarantinedLeaderTriesAnotherVoterIfTheFirstDoesNotTakeOver) {
+  Begin(3);
+  for (const std::uint64_t offset : {0, 1}) {
+    Fill(1);
+    Member& victim = *Leader();
+    std::vector<ReplicaId> others = victim.group().membership().voters;
+    std::erase(others, victim.id());
+    network_.deaf = {victim.id(), others[offset]};
+    victim.group().Quarantine();
+    RunUntil([&] { return Of(others[1 - offset].value).leads(); });
+    network_.deaf = {};
+    victim.Crash();
+    ASSERT_TRUE(victim.Start().ok());
+  }
+}
+
 TEST_F(GroupTest, QuarantinedLeaderStopsLeadingAndServingButStillVotes) {
   Begin(3);
   Fill(3);
