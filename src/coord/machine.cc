@@ -298,6 +298,10 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
 
 void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
   outcome->kind = command.body.index();
+  if (state_->level.now() >= kLateCommandsLevel && state_->cluster_time.IsLate(command.envelope.leader)) {
+    outcome->status = errors::LeaderLost();
+    return;
+  }
   state_->cluster_time.Apply(command.envelope.cluster_time_ns, command.envelope.leader);
   outcome->status = state_->admission.Judge(command.envelope, Plan(command.body));
   if (!outcome->status.ok()) return;

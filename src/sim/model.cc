@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "coord/space/rows.h"
+#include "coord/time/cluster_time.h"
 #include "sim/consul/consul_model.h"
 #include "sim/zookeeper/znode_model.h"
 
@@ -143,6 +144,10 @@ coord::CommandOutcome Model::Execute(const coord::Command& command) {
   if (command.envelope.leader >= newest_leader_) {
     newest_leader_ = command.envelope.leader;
     time_ns_ = std::max(time_ns_, command.envelope.cluster_time_ns);
+  } else if (level_ >= coord::kLateCommandsLevel) {
+    coord::CommandOutcome late = Refused(StatusCode::kUnavailable);
+    late.revision = revision_;
+    return late;
   }
   envelope_ = command.envelope;
   shown_.clear();

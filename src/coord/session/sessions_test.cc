@@ -265,6 +265,23 @@ TEST_F(LeaseTest, AFormerLeadersStampThatComesLateEndsNothing) {
   EXPECT_THAT(m_->Leases(), IsEmpty());
 }
 
+// The grant would count from second 1, although its client may have sent it at second 4.
+TEST_F(LeaseTest, FormerLeadersLateCommandIsRefusedOnlyFromItsFeatureLevel) {
+  const auto grant = [this](std::int64_t id, std::uint64_t time_ns, std::uint64_t ballot) {
+    Envelope envelope;
+    envelope.cluster_time_ns = time_ns;
+    envelope.leader = {ballot, ReplicaId(1)};
+    return m_.ApplyEncoded(Bytes(EncodeCommand({envelope, LeaseGrantRequest{id, 5}}))).status;
+  };
+  ASSERT_TRUE(m_.Apply(RaiseFeatureLevel{kLateCommandsLevel - 1, {}}).status.ok());
+  EXPECT_TRUE(grant(1, 1 * kSecond, 2).ok());
+  EXPECT_TRUE(grant(2, 4 * kSecond, 1).ok());
+  ASSERT_TRUE(m_.Apply(RaiseFeatureLevel{kLateCommandsLevel, {}}).status.ok());
+  EXPECT_EQ(grant(3, 4 * kSecond, 1), errors::LeaderLost());
+  EXPECT_TRUE(grant(4, 4 * kSecond, 2).ok());
+  EXPECT_THAT(m_->Leases(), ElementsAre(1, 2, 4));
+}
+
 TEST_F(LeaseTest, OnlyWhoseCommandsMayComeLateStampsItsBallot) {
   for (const bool late : {false, true}) {
     consensus::Leadership leadership = Leads(true);

@@ -51,8 +51,12 @@ std::optional<std::uint64_t> ClusterTime::Decode(std::string_view record) {
   return r.Done() && version == 1 ? std::optional<std::uint64_t>(time_ns) : std::nullopt;
 }
 
+bool ClusterTime::IsLate(consensus::Ballot leader) const {
+  return leader < newest_ && !QUORATE_BUG(coord_late_stamp_counts);
+}
+
 void ClusterTime::Apply(std::uint64_t stamp_ns, consensus::Ballot leader) {
-  if (leader < newest_ && !QUORATE_BUG(coord_late_stamp_counts)) return;
+  if (IsLate(leader)) return;
   if (leader > newest_) {
     if (newest_ == consensus::Ballot()) {
       tables_.Insert(store::Table::kTime, std::string(kLeaderKey), Bytes(Encode(leader)));

@@ -10,7 +10,8 @@
 //     change, but never early.
 //  3. A stamp of a former leader that comes behind one of a later leader says nothing. The former leader counts what
 //     passed between the two, and what was renewed under the later one would end early by that (Paxos alone has such
-//     commands; there they carry their leader).
+//     commands; there they carry their leader). What such a command renews would itself end early, because it counts
+//     from the later leader's previous stamp. So from kLateCommandsLevel on, the command is refused.
 #pragma once
 
 #include <cstdint>
@@ -21,6 +22,8 @@
 #include "coord/tables.h"
 
 namespace quorate::coord {
+
+inline constexpr std::uint32_t kLateCommandsLevel = 11;
 
 class ClusterTime {
  public:
@@ -33,6 +36,8 @@ class ClusterTime {
 
   // An entry with this stamp is being applied. A stamp of 0 says nothing. `leader` is zero where order needs none.
   void Apply(std::uint64_t stamp_ns, consensus::Ballot leader);
+  // Returns whether a command of a later leader than `leader` has been applied.
+  bool IsLate(consensus::Ballot leader) const;
   std::uint64_t applied() const { return applied_ns_; }
   // The newest time known here: on the leader, its last stamp may be ahead of what was applied.
   std::uint64_t known() const;
