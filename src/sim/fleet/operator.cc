@@ -8,6 +8,9 @@
 namespace quorate::sim {
 namespace {
 
+// A damaged voter may already be loading a snapshot, and another voter's commit index may be stale. Both pass sooner.
+constexpr std::uint64_t kStuckNs = 15 * kSecond;
+
 void Whatever(const Status&) {}  // an operator may be refused, or not answered: the table says what holds
 
 std::string NodeName(ReplicaId node_or_copy) {
@@ -29,8 +32,7 @@ std::optional<replica::GroupStatus> StatusOf(Cluster& cluster, GroupId group, Re
   return copy->HostOfAHaltedNode().group().status();
 }
 
-// A voter whose keyspace was damaged needs a snapshot from a voter that has reached the start of its log. Returns
-// whether every such voter has been removed.
+// Returns whether `voter` has a damaged keyspace, and all remaining voters seem to be behind the start of its log.
 bool CannotBeRebuilt(Cluster& cluster, GroupId group, ReplicaId voter, const std::vector<ReplicaId>& voters) {
   const std::optional<replica::GroupStatus> damaged = StatusOf(cluster, group, voter);
   if (!damaged || !damaged->installing || !NodeOf(cluster, voter).damaged()) return false;
@@ -49,12 +51,18 @@ void Operator::Turn() {
   cluster_.scheduler().After(random_.Chance(300) ? 0 : random_.Below(2 * kSecond), kSimulator, [this] { Turn(); });
 }
 
-// By what is decided, and by what any copy takes to be in force.
 bool Operator::IsLost(const SpaceMonitors::Watched& space) const {
+  const auto stuck = stuck_since_ns_.find(space.row.group);
+  if (stuck != stuck_since_ns_.end() && cluster_.scheduler().now() - stuck->second >= kStuckNs) return true;
+  return LacksMajority(space, /*count_damaged=*/false);
+}
+
+// By what is decided, and by what any copy takes to be in force.
+bool Operator::LacksMajority(const SpaceMonitors::Watched& space, bool count_damaged) const {
   const auto lost = [&](const std::vector<ReplicaId>& voters) {
     const auto is_removed = [this](ReplicaId voter) { return IsRemoved(cluster_, voter); };
     const auto gone = std::ranges::count_if(voters, [&](ReplicaId voter) {
-      return is_removed(voter) || CannotBeRebuilt(cluster_, space.row.group, voter, voters);
+      return is_removed(voter) || (count_damaged && CannotBeRebuilt(cluster_, space.row.group, voter, voters));
     });
     return std::ranges::any_of(voters, is_removed) && 2 * gone >= std::ssize(voters);
   };
@@ -75,6 +83,11 @@ void Operator::Act(fleet::Admin& admin) {
   for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
     if (!space.listed) continue;
     listed[space.row.name] = &space.row;
+    if (LacksMajority(space, /*count_damaged=*/true)) {
+      stuck_since_ns_.try_emplace(group, cluster_.scheduler().now());
+    } else {
+      stuck_since_ns_.erase(group);
+    }
     if (space.row.phase != coord::Space::Phase::kForced && IsLost(space)) admin.Delete(space.row.name, true, Whatever);
   }
   if (stopped_) return;

@@ -1,8 +1,11 @@
 // Operator: creates spaces of any protocol until there are enough, and at any node moves copies and leaders, changes
 // their number, empties nodes and deletes spaces. One that has lost its majority for good it deletes by force.
+// A voter counts as lost if its node was removed, or if its keyspace is damaged and no voter can send it a snapshot.
 //
 // Owned by Tenants. Thread rule: one thread.
 #pragma once
+
+#include <map>
 
 #include "sim/cluster.h"
 #include "sim/fleet/space_monitors.h"
@@ -27,6 +30,7 @@ class Operator {
   bool IsLost(const SpaceMonitors::Watched& space) const;
 
  private:
+  bool LacksMajority(const SpaceMonitors::Watched& space, bool count_damaged) const;
   void Turn();
   void Act(fleet::Admin& admin);
   void Change(fleet::Admin& admin, const coord::Space& space);
@@ -36,6 +40,7 @@ class Operator {
   Cluster& cluster_;
   SeededRandom random_;
   bool stopped_ = false;
+  std::map<GroupId, std::uint64_t> stuck_since_ns_;  // Spaces that lack a majority if damaged voters count.
 };
 
 }  // namespace quorate::sim
