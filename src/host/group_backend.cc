@@ -209,6 +209,8 @@ void GroupBackend::Submit(Terms terms, coord::Command&& command, Done&& done) {
                    CHECK(outcome != nullptr) << "a command was executed without an outcome";
                    // A leader that is damaged may have put something else under this proposal's number.
                    if (outcome->kind != kind) return done(coord::errors::AnotherExecuted());
+                   // Callers treat a command that came too late (cluster_time.h) like any lost proposal.
+                   if (coord::ReasonOf(outcome->status) == coord::Reason::kLeaderLost) return done(outcome->status);
                    if (!outcome->status.ok() && std::holds_alternative<coord::PartReply>(outcome->body)) {
                      return SubmitWhenFree(terms, *outcome, done);
                    }

@@ -122,6 +122,23 @@ TEST(GroupBackendTest, EveryFateHasItsWordsAndSaysWhetherItMayHaveHappened) {
   }
 }
 
+// Callers retry on a failed Result, and take a failed outcome for the command's own answer.
+TEST(GroupBackendTest, LateCommandOfAFormerLeaderFailsLikeALostProposal) {
+  TestMember member;
+  const auto put_as = [&member](std::uint64_t ballot) {
+    consensus::Leadership leadership = member.group.now.leadership;
+    leadership.may_come_late = true;
+    leadership.ballot = {ballot, kSelf};
+    member.machine->OnLeadership(leadership, member.clock.now_ns);
+    Status status = Status::Internal("not answered");
+    member.backend.Propose({}, {{}, TestMember::Put("k", 1)}, [&](const auto& answer) { status = answer.status(); });
+    member.executor.RunDue();
+    return status;
+  };
+  EXPECT_TRUE(put_as(2).ok());
+  EXPECT_EQ(put_as(1), coord::errors::LeaderLost());
+}
+
 TEST(GroupBackendTest, MembersChangeOnlyWhileTheQuorumStandsIt) {
   const ReplicaId learner(4);
   const ReplicaId other(5);

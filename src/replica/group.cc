@@ -666,7 +666,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     ReleaseLog();
   }
 
-  // Each attempt picks another voter: one may be unable to take over, or be quarantined too and pass leadership back.
+  // Each attempt picks another voter. A voter may be unable to take over, or may be quarantined and transfer back.
   void TransferFromQuarantine() {
     std::vector<ReplicaId> voters = standing_.in_force.voters;
     std::erase_if(voters, [this](ReplicaId voter) { return voter == options_.core.self || !driver_.linked(voter); });

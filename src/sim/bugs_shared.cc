@@ -151,7 +151,7 @@ std::vector<SeededBug> StoreBugs() {
        "a former leader's clock, chosen behind a later leader's commands, sets the time forward and ends what was "
        "renewed",
        "primary order, which Multi-Paxos does not keep: Junqueira, Reed, Serafini, DSN 2011, section 1",
-       {"lease"}},
+       {"lease", "model"}},
       {"coord_session_gap_ignored",
        "a session's command is executed though the one before it never was",
        "ZooKeeper's FIFO client order on a log with no-ops: Junqueira, Reed, Serafini, DSN 2011, section 1",

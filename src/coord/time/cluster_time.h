@@ -10,8 +10,8 @@
 //     change, but never early.
 //  3. A stamp of a former leader that comes behind one of a later leader says nothing. The former leader counts what
 //     passed between the two, and what was renewed under the later one would end early by that (Paxos alone has such
-//     commands; there they carry their leader). What such a command renews would itself end early, because it counts
-//     from the later leader's previous stamp. So from kLateCommandsLevel on, the command is refused.
+//     commands; there they carry their leader). A lease that such a command renews would end early too, because it
+//     counts from the later leader's previous stamp. So from kLateCommandsLevel on, the command is refused.
 #pragma once
 
 #include <cstdint>
