@@ -4,6 +4,7 @@
 
 #include <gmock/gmock.h>
 
+#include "coord/errors.h"
 #include "coord/machine_test_util.h"
 #include "coord/session/expiry.h"
 #include "coord/session/record.h"
