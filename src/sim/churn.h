@@ -45,6 +45,10 @@ class Churn {
   bool Replace();  // of one member, or of two at once
   bool Move();     // one starts again at another address; only where the table rules
   std::uint64_t changes() const { return changes_; }
+  // The members that the current change removes.
+  std::vector<ReplicaId> leaving() const { return goal_ ? goal_->remove : std::vector<ReplicaId>(); }
+  // The answer to the latest command for the table of members.
+  const Status& last_answer() const { return last_answer_; }
 
  private:
   void Begin(std::uint64_t add, std::vector<ReplicaId> remove);
@@ -66,6 +70,7 @@ class Churn {
   std::uint64_t asking_until_ns_ = 0;  // an answer is awaited
   std::uint64_t asked_ = 0;            // counts them
   std::uint64_t changes_ = 0;
+  Status last_answer_;
   bool stopped_ = false;
 };
 

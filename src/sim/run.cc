@@ -125,13 +125,14 @@ class Simulation {
     zookeeper_.Stop();
     consul_.Stop();
     collections_.Stop();
-    tenants_.Stop();
+    tenants_.Stop(churn_.leaving());
     // A newcomer may stay behind as long as clients write as fast as it reads.
     for (std::uint64_t turn = 0; turn < kRecoveryTurnsMax && churn_.busy(); ++turn) {
       if (!cluster_.RunUntil(cluster_.scheduler().now() + kRecoveryNs)) return false;
     }
     if (churn_.busy()) {
-      cluster_.monitor().Report("liveness", "a change of the members does not end:" + DescribeMembers());
+      cluster_.monitor().Report("liveness", "a change of the members does not end (last answer: " +
+                                                churn_.last_answer().message() + "):" + DescribeMembers());
       return false;
     }
     churn_.Stop();

@@ -89,6 +89,7 @@ void Operator::Act(fleet::Admin& admin) {
       stuck_since_ns_.erase(group);
     }
     if (space.row.phase != coord::Space::Phase::kForced && IsLost(space)) admin.Delete(space.row.name, true, Whatever);
+    MoveOffLeavingNodes(admin, space.row);
   }
   if (stopped_) return;
   for (std::uint64_t number = 1; number <= options_.spaces; ++number) {
@@ -101,6 +102,15 @@ void Operator::Act(fleet::Admin& admin) {
   }
   const auto chosen = listed.find(Numbered("s", random_.Between(1, options_.spaces)));
   if (chosen != listed.end()) Change(admin, *chosen->second);
+}
+
+void Operator::MoveOffLeavingNodes(fleet::Admin& admin, const coord::Space& space) {
+  if (space.wanted.size() >= 3) return;  // It keeps a majority without any one node.
+  for (const ReplicaId node : leaving_) {
+    if (IsRemoved(cluster_, node) || !coord::CopyOn(node, space.wanted)) continue;
+    const ReplicaId target = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
+    admin.MoveCopy(space.name, NodeName(node), NodeName(target), Whatever);
+  }
 }
 
 void Operator::Change(fleet::Admin& admin, const coord::Space& space) {

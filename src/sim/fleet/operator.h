@@ -6,6 +6,8 @@
 #pragma once
 
 #include <map>
+#include <utility>
+#include <vector>
 
 #include "sim/cluster.h"
 #include "sim/fleet/space_monitors.h"
@@ -26,7 +28,12 @@ class Operator {
       : options_(options), cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "operator")) {}
 
   void Start() { Turn(); }
-  void Stop() { stopped_ = true; }  // but for what is lost
+  // Ends the random changes. The operator still deletes lost spaces, and moves replicas off the nodes in `leaving`,
+  // because a running node cannot leave the cluster while a space has no majority without it.
+  void Stop(std::vector<ReplicaId> leaving = {}) {
+    stopped_ = true;
+    leaving_ = std::move(leaving);
+  }
   bool IsLost(const SpaceMonitors::Watched& space) const;
 
  private:
@@ -34,12 +41,14 @@ class Operator {
   void Turn();
   void Act(fleet::Admin& admin);
   void Change(fleet::Admin& admin, const coord::Space& space);
+  void MoveOffLeavingNodes(fleet::Admin& admin, const coord::Space& space);
   std::uint32_t DrawCopies();
 
   const Options options_;
   Cluster& cluster_;
   SeededRandom random_;
   bool stopped_ = false;
+  std::vector<ReplicaId> leaving_;
   std::map<GroupId, std::uint64_t> stuck_since_ns_;  // Spaces that lack a majority if damaged voters count.
 };
 

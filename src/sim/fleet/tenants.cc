@@ -54,9 +54,9 @@ void Tenants::Start() {
   Turn();
 }
 
-void Tenants::Stop() {
+void Tenants::Stop(std::vector<ReplicaId> leaving) {
   stopped_ = true;
-  operator_.Stop();
+  operator_.Stop(std::move(leaving));
 }
 
 void Tenants::Turn() {

@@ -20,8 +20,8 @@ class Tenants {
  public:
   Tenants(std::uint64_t seed, const Scenario& scenario, Cluster& cluster);
   void Start();
-  void Stop();
-  bool Settle();  // false: a violation
+  void Stop(std::vector<ReplicaId> leaving);  // See Operator::Stop.
+  bool Settle();                              // false: a violation
   void Judge();
 
  private:
