@@ -25,6 +25,11 @@ namespace {
 
 // A seed takes about one for its minute; a loop that never ends is a finding, too.
 constexpr rlim_t kCpuSecondsMin = 60;
+#ifdef __SANITIZE_ADDRESS__
+constexpr rlim_t kSanitizerSlowdown = 15;
+#else
+constexpr rlim_t kSanitizerSlowdown = 1;
+#endif
 constexpr std::uint8_t kReportVersion = 3;
 
 struct Pipe {
@@ -58,7 +63,7 @@ Strike FromLine(const std::string& line) {
 
 rlim_t CpuSecondsMax(const RunOptions& options) {
   const std::optional<Span>& chaos = options.scenario.chaos_ms;
-  return std::max<rlim_t>(kCpuSecondsMin, chaos ? chaos->high / 1000 : 0);
+  return kSanitizerSlowdown * std::max<rlim_t>(kCpuSecondsMin, chaos ? chaos->high / 1000 : 0);
 }
 
 [[noreturn]] void RunChild(RunOptions options, const Pipe& report, const Pipe& errors, const Pipe& strikes) {
@@ -67,7 +72,8 @@ rlim_t CpuSecondsMax(const RunOptions& options) {
   close(strikes.read());
   options.on_strike = [&strikes](const Strike& strike) { WriteAll(strikes.write(), ToLine(strike)); };
   dup2(errors.write(), STDERR_FILENO);
-  const rlimit cpu{CpuSecondsMax(options), CpuSecondsMax(options)};
+  // The soft limit sends SIGXCPU, which the parent recognizes. An equal hard limit would send SIGKILL instead.
+  const rlimit cpu{CpuSecondsMax(options), CpuSecondsMax(options) + 1};
   setrlimit(RLIMIT_CPU, &cpu);
   const rlimit no_core{0, 0};
   setrlimit(RLIMIT_CORE, &no_core);
