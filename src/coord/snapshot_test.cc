@@ -217,12 +217,17 @@ TEST_F(SnapshotTest, WatchesGoOnWhereTheyWereOrLearnThatItIsGone) {
 }
 
 #ifdef QUORATE_BUGS
-TEST_F(SnapshotTest, BugLeavesTheLeasesOut) {
+TEST_F(SnapshotTest, BugLeavesTheLeasesOutAndTheReceiverRefusesTheSnapshot) {
+  const auto install = [this] {
+    const std::shared_ptr<replica::SnapshotSource> source = from_->OpenSnapshot();
+    return to_.Install(from_.Rows(*source), source->applied(), source->state_hash());
+  };
   SelectBug("store_snapshot_without_leases");
-  const std::shared_ptr<replica::SnapshotSource> source = from_->OpenSnapshot();
-  EXPECT_TRUE(to_.Install(from_.Rows(*source), source->applied(), source->state_hash()).ok());
+  EXPECT_FALSE(install().ok());
   SelectBug("");
   EXPECT_FALSE(to_->Lease(7, true).has_value());
+  EXPECT_TRUE(install().ok());
+  EXPECT_TRUE(to_->Lease(7, true).has_value());
 }
 
 TEST_F(SnapshotTest, BugFlipsBeforeTheRows) {
