@@ -4,9 +4,9 @@ quorate_library(frontend DEPS quorate_base quorate_version quorate_coord quorate
 target_link_libraries(quorate_frontend PRIVATE ${CRYPT_STATIC} ${CRYPTO_STATIC} dl)
 quorate_tests(frontend DEPS quorate_host quorate_edge)
 # The same on an edge, with the group in another thread. There a stream's requests are all read before the first is answered, as far as they have come.
-set(together GatewayTest.AStreamOfRequestsIsReadAsItsAnswersAreTaken)
+set(excluded GatewayTest.AStreamOfRequestsIsReadAsItsAnswersAreTaken)
 if(CMAKE_CXX_FLAGS MATCHES "sanitize=thread")  # The flag below overrides GTEST_FILTER, so repeat what tools/run-tests excludes.
-  string(APPEND together ":JwtAuthTest.*")
+  string(APPEND excluded ":JwtAuthTest.*")
 endif()
-add_test(NAME frontend.apart COMMAND frontend_test --gtest_filter=-${together} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+add_test(NAME frontend.apart COMMAND frontend_test --gtest_filter=-${excluded} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(frontend.apart PROPERTIES ENVIRONMENT QUORATE_GROUP_THREAD=1)

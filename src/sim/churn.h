@@ -47,7 +47,7 @@ class Churn {
   std::uint64_t changes() const { return changes_; }
   // The members that the current change removes.
   std::vector<ReplicaId> leaving() const { return goal_ ? goal_->remove : std::vector<ReplicaId>(); }
-  // The answer to the latest command for the table of members.
+  // The result of the latest add, remove, replace or update of a member. It explains a change that never ends.
   const Status& last_answer() const { return last_answer_; }
 
  private:

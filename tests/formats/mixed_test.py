@@ -40,7 +40,7 @@ def binary_of(commit):
         subprocess.run(["tar", "-C", str(tree), "-x"], input=archive, check=True)
         if not (tree / "build/deps").exists():
             (tree / "build/deps").symlink_to(ROOT / "build/deps")
-        # The test checks formats and messages, not speed, and -Og compiles much faster than -O2.
+        # The test checks formats and messages, not speed, and -Og compiles faster than -O2.
         subprocess.run(["cmake", "-S", str(tree), "-B", str(tree / "build/release"), "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Previous",
                         "-DCMAKE_CXX_FLAGS=-Og -DNDEBUG -w", "-DQUORATE_UNITS=ON"], check=True, stdout=subprocess.DEVNULL)
         subprocess.run(["ninja", "-C", str(tree / "build/release"), "quorate"], check=True, stdout=subprocess.DEVNULL)
