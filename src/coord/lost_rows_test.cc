@@ -35,8 +35,7 @@ class LostRowsTest : public testing::Test {
 
   // Changes the engine behind the machine's back.
   void Store(const replica::SnapshotRow& row, std::optional<Bytes> value) {
-    const store::EngineBatch batch{
-        m_->applied(), {{static_cast<store::Table>(row.table), row.key, std::move(value)}}, {}};
+    store::EngineBatch batch{m_->applied(), {{static_cast<store::Table>(row.table), row.key, std::move(value)}}, {}};
     m_.engine().Write([batch] { return batch; }, [](const Status&) {});
     m_.Settle();
   }

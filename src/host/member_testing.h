@@ -170,7 +170,7 @@ struct TestMember {
   Surroundings Around() {
     Surroundings around;
     around.linked = [this] { return linked; };
-    around.open_etcd_file = [](std::shared_ptr<replica::SnapshotSource>, std::shared_ptr<const bool> place) {
+    around.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> place) {
       return std::make_unique<EmptyDownload>(std::move(place));
     };
     return around;

@@ -22,7 +22,7 @@ Status ReadFileWithRows(std::size_t rows) {
   file += writer.Rows(all);
   file += writer.End();
   replica::SnapshotReader reader({.content = MakeStateHashCheck}, false);
-  const Status added = reader.Add(file);
+  Status added = reader.Add(file);
   EXPECT_EQ(reader.complete(), added.ok()) << "the receiver acknowledges a snapshot that is complete";
   return added;
 }

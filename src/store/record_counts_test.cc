@@ -46,7 +46,7 @@ class LostRecordTest : public testing::TestWithParam<Revision> {
            {.cache_bytes = 0, .rows = {.compaction_chunk = 8, .compaction_run = 2}, .progress = {}}) {
     for (int i = 0; i < 40; ++i) h_.Put(i % 10 == 0 ? "live" + std::to_string(i) : "overwritten", "value");
     h_.Flush();
-    const EngineBatch loss{h_.buffer().applied(), {{Table::kKv, EncodeRecordKey({GetParam(), 0}), std::nullopt}}, {}};
+    EngineBatch loss{h_.buffer().applied(), {{Table::kKv, EncodeRecordKey({GetParam(), 0}), std::nullopt}}, {}};
     h_.engine().Write([loss] { return loss; }, [](const Status&) {});
     h_.executor().RunDue();
   }

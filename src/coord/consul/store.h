@@ -99,7 +99,7 @@ class Store {
     return *kept;
   }
   template <class Record>
-  void Erase(std::string key) {
+  void Erase(std::string key) {  // NOLINT(performance-unnecessary-value-param): the check misses the move
     Change(Record::kKind, std::move(key), nullptr);
   }
   void Commit(Texts topics);  // to the table

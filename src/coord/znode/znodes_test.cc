@@ -33,7 +33,9 @@ struct Znodes : MachineHarness {
   }
   std::string Paths() {
     std::string all;
-    for (const std::string& path : tree().Subtree("/")) all = IsBuiltIn(path) ? all : path + " " + all;
+    for (const std::string& path : tree().Subtree("/")) {
+      if (!IsBuiltIn(path)) all.insert(0, path + " ");
+    }
     return all;
   }
   // All that memory has.

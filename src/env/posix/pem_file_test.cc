@@ -60,7 +60,7 @@ TEST_F(PemFileTest, FilesAreReadAsPeopleAndProgramsLeaveThem) {
 
 TEST_F(PemFileTest, WhatCannotBeReadIsSaidInWords) {
   EXPECT_THAT(Refusal(""), HasSubstr("x.pem: it is empty"));
-  EXPECT_THAT(Refusal("\xff\xfe-\0"), HasSubstr("UTF-16: save it as UTF-8"));
+  EXPECT_THAT(Refusal(std::string("\xff\xfe-\0", 4)), HasSubstr("UTF-16: save it as UTF-8"));
   EXPECT_THAT(Refusal("\x30\x82\x01"), HasSubstr("binary"));
   EXPECT_THAT(Refusal("my certificate"), HasSubstr("no PEM"));
   EXPECT_THAT(Refusal(one_ + two_.substr(0, 200)), HasSubstr("certificate 2 in it is damaged"));

@@ -251,7 +251,8 @@ struct Crowd : LoadedPort {
 TEST(ZooKeeperLongReadsTest, ATurnBuildsABoundedAmountOfAnswersAlsoBehindWrites) {
   const std::string read = ReadFrame(Op::kGetData, "/long");
   const std::string write = MultiFrame(1, [](std::size_t, JuteWriter& out) { AddSet(out, "/a"); });
-  for (const std::string& requests : {read + read, write + read + read + write}) {
+  const std::string reads_between_writes = write + read + read + write;
+  for (const std::string& requests : {read + read, reads_between_writes}) {
     Crowd crowd(512 << 20);
     for (TestClient& reader : crowd.readers) reader.connection->Receive(requests);
     std::size_t all = 0;

@@ -97,7 +97,7 @@ TEST(DataDirectory, WhoIsNotAdmittedHasNoDirectoryYet) {
   env::MemoryDisk disk(executor, 1);
   ServeConfig config = *Validate({});
   config.join = {{"h1", 2380}};
-  const Status refusal = Status::FailedPrecondition("you are not a member");
+  Status refusal = Status::FailedPrecondition("you are not a member");
   EXPECT_EQ(DataDirectory::Open(disk, random, &config, [&](ServeConfig*) { return refusal; }).status(), refusal);
   EXPECT_FALSE(disk.Exists("cluster"));
   EXPECT_TRUE(DataDirectory::Open(disk, random, &config, [](ServeConfig*) { return Status::Ok(); }).ok());

@@ -63,11 +63,11 @@ class LogWriter {
   // A directory of its own for each call.
   std::string Write() const {
     static int count = 0;
-    const std::string directory = ::testing::TempDir() + "etcd_log_" + std::to_string(count++);
+    std::string directory = ::testing::TempDir() + "etcd_log_" + std::to_string(count++);
     fs::remove_all(directory);
     fs::create_directories(directory);
     for (const auto& [name, records] : files_) {
-      std::ofstream(directory + "/" + name, std::ios::binary)
+      std::ofstream(fs::path(directory) / name, std::ios::binary)
           << records << std::string(&records == &files_.back().second ? kSpareBytes : 0, '\0');
     }
     std::ofstream(directory + "/1.tmp") << "the next file, while it is made";
@@ -186,7 +186,7 @@ TEST(EtcdLogTest, AnyOtherDamageIsNamedWithItsPlace) {
 
 // A directory with a log that goes on behind entry 50, which the leader sent, and databases up to `indices`, by name.
 std::string MakeMember(const std::map<std::string, std::uint64_t>& indices) {
-  const std::string path = LogWriter().Entry(1, 1).Snapshot(50, 3).Entry(51, 3).Write();
+  std::string path = LogWriter().Entry(1, 1).Snapshot(50, 3).Entry(51, 3).Write();
   fs::create_directories(path + "/member/snap");
   for (const auto& [name, index] : indices) {
     std::string pages;
@@ -194,7 +194,7 @@ std::string MakeMember(const std::map<std::string, std::uint64_t>& indices) {
     WriteBuckets({{"meta", {{"consistent_index", Ordered(index)}}}, {"members", {{"a", "{}"}, {"b", "{}"}}}}, 4, &names,
                  &pages);
     const Meta meta{3, 2, 4 + pages.size() / kPageBytes};
-    std::ofstream(path + "/member/snap/" + name, std::ios::binary)
+    std::ofstream(fs::path(path) / "member/snap" / name, std::ios::binary)
         << EncodeMeta(0, meta) << EncodeMeta(1, meta) << EncodeFreelist(2) << EncodeLeaf(3, names) << pages;
   }
   return path;
