@@ -104,6 +104,7 @@ class JuteWriter {
   JuteWriter& ErrorOfMulti(Code code) { return Int(Op::kError).Bool(false).Int(code).Int(code); }
   JuteWriter& EndOfMulti() { return Int(-1).Bool(true).Int(-1); }
 
+  void Reserve(std::size_t more_bytes) { out_.reserve(out_.size() + more_bytes); }
   // Appends a copy of earlier output.
   void Repeat(std::size_t place, std::size_t bytes) { out_.append(out_, place, bytes); }
 

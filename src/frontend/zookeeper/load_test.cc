@@ -220,6 +220,27 @@ TEST(ZooKeeperCostTest, RepeatingAFilteredListInAMultiReadIsLinear) {
   }));
 }
 
+// Returns a multiRead that asks `count` times for the value and the children of /a.
+std::string RepeatedReadsFrame(std::size_t count) {
+  const auto value_and_children = [](std::size_t, JuteWriter& out) {
+    out.PartOfMulti(Op::kGetData).Buffer("/a").Bool(false).PartOfMulti(Op::kGetChildren).Buffer("/a").Bool(false);
+  };
+  return MultiFrame(count, value_and_children, Op::kMultiRead);
+}
+
+TEST(ZooKeeperCostTest, AMultiReadAboveTheAnswerLimitIsRefusedWithoutBuildingItsAnswer) {
+  Options options = LoadOptions();
+  options.answer_bytes_max = 32 << 20;
+  LoadedPort port(5'000, options);
+  port.Write(MultiFrame(1, [](std::size_t, JuteWriter& out) {
+    out.PartOfMulti(Op::kSetData).Buffer("/a").Buffer(std::string(50'000, 'v')).Int(-1);
+  }));
+  std::string answer;
+  const Cost cost = MeasureCost([&] { answer = port.client.Exchange(RepeatedReadsFrame(1'000)); });
+  EXPECT_EQ(JuteReader(std::string_view(answer).substr(16)).Int(), static_cast<int>(Code::kMarshalling));
+  EXPECT_LT(cost.peak_bytes, 1 << 20);
+}
+
 // ---- many long answers
 
 constexpr std::size_t kLongValueBytes = 300'000;

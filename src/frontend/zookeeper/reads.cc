@@ -28,14 +28,19 @@ void WatchForGood(const Asker& asker, std::string_view path, WatchMode mode) {
 
 class Reading {
  public:
-  Reading(const Asker& asker, std::string_view body, JuteWriter* out, std::size_t work_max, bool sets_watches)
+  enum class Mode : std::uint8_t {
+    kAnswer,
+    kMeasure,  // Only work() is wanted. No watch is set, and values and repeated lists are counted but not written.
+  };
+
+  Reading(const Asker& asker, std::string_view body, JuteWriter* out, std::size_t work_max, Mode mode)
       : asker_(asker),
         tree_(asker.tree),
         in_(body),
         out_(*out),
         start_(out->size()),
         work_max_(work_max),
-        sets_watches_(sets_watches) {}
+        mode_(mode) {}
 
   Code Answer(Op op) {
     const Code code = Run(op);
@@ -98,7 +103,7 @@ class Reading {
     return tree_.AclOf(node_)->Allows(asker_.identity.caller(), permissions);
   }
   void WatchIf(bool wanted, WatchTable& table) {
-    if (wanted && sets_watches_ && !multi_ && !failed()) table.Add(path_, asker_.connection, WatchMode::kOnce);
+    if (wanted && mode_ == Mode::kAnswer && !multi_ && !failed()) table.Add(path_, asker_.connection, WatchMode::kOnce);
   }
   Code EndWithStat() {
     out_.Stat(tree_.StatOf(path_, node_));
@@ -123,7 +128,11 @@ class Reading {
     }
     if (code != Code::kOk) return code;
     if (!Fits(node_.data.size())) return Code::kMarshalling;
-    out_.Buffer(node_.null_data ? std::nullopt : std::optional(node_.data));
+    if (mode_ == Mode::kMeasure) {
+      skipped_ += kLengthBytes + node_.data.size();
+    } else {
+      out_.Buffer(node_.null_data ? std::nullopt : std::optional(node_.data));
+    }
     EndWithStat();
     WatchIf(watch, asker_.watches.data);
     return Code::kOk;
@@ -147,6 +156,8 @@ class Reading {
     if (fresh) {
       List(filter);
       listing->second.bytes = out_.size() - listing->second.place;
+    } else if (mode_ == Mode::kMeasure) {
+      skipped_ += listing->second.bytes;
     } else if (Fits(listing->second.bytes)) {
       out_.Repeat(listing->second.place, listing->second.bytes);
     }
@@ -251,13 +262,22 @@ class Reading {
   JuteWriter& out_;
   const std::size_t start_;
   const std::size_t work_max_;
-  const bool sets_watches_;
+  const Mode mode_;
   std::size_t skipped_ = 0;  // work that the output does not show, in bytes
   std::map<std::pair<std::string_view, ListFilter>, Listing> listings_;
   bool multi_ = false;
   std::string_view path_;
   coord::Znode node_;
 };
+
+// Returns the work that the read would take, or more than `work_max` if it would exceed that.
+std::size_t MeasureRead(const Asker& asker, Op op, std::string_view body, std::size_t work_max) {
+  std::string discarded;
+  JuteWriter out(&discarded);
+  Reading reading(asker, body, &out, work_max, Reading::Mode::kMeasure);
+  reading.Answer(op);
+  return reading.work();
+}
 
 }  // namespace
 
@@ -292,20 +312,24 @@ bool ReadsData(Op op) {
 
 std::optional<Code> AnswerRead(const Asker& asker, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
                                std::size_t* work) {
-  Reading reading(asker, body, out, may_be_long ? asker.options.answer_bytes_max : kShortAnswerBytes,
-                  /*sets_watches=*/true);
+  const std::size_t work_max = may_be_long ? asker.options.answer_bytes_max : kShortAnswerBytes;
+  if (may_be_long && op == Op::kMultiRead) {
+    // A small request can ask for a huge answer. Refuse it before building any of it, or else allocate it once.
+    const std::size_t bytes = MeasureRead(asker, op, body, work_max);
+    if (bytes > work_max) {
+      *work += bytes;
+      return Code::kMarshalling;
+    }
+    out->Reserve(bytes);
+  }
+  Reading reading(asker, body, out, work_max, Reading::Mode::kAnswer);
   const Code code = reading.Answer(op);
   *work += reading.work();
   return may_be_long || reading.work() <= kShortAnswerBytes ? std::optional(code) : std::nullopt;
 }
 
 bool IsLongRead(const Asker& asker, Op op, std::string_view body) {
-  if (!ReadsData(op)) return false;
-  std::string discarded;
-  JuteWriter out(&discarded);
-  Reading reading(asker, body, &out, kShortAnswerBytes, /*sets_watches=*/false);
-  reading.Answer(op);
-  return reading.work() > kShortAnswerBytes;
+  return ReadsData(op) && MeasureRead(asker, op, body, kShortAnswerBytes) > kShortAnswerBytes;
 }
 
 Code RestoreWatches(const Asker& asker, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed) {
