@@ -26,8 +26,12 @@ struct DriversArguments : RunArguments {
   std::string key_file;
 };
 
-Status CheckForDrivers(const DriversArguments& arguments) {
-  if (!arguments.space.empty() && arguments.space != "default") {
+bool NamesAnotherSpace(const DriversArguments& arguments) {
+  return !arguments.space.empty() && arguments.space != "default";
+}
+
+Status CheckForDrivers(const std::string& command, const DriversArguments& arguments) {
+  if (command != "recover" && NamesAnotherSpace(arguments)) {
     return Status::InvalidArgument(
         "with databases, transactions are decided in default: name spaces in the steps, not by --space");
   }
@@ -43,6 +47,7 @@ std::vector<std::string> WordsOf(const DriversArguments& arguments) {
   };
   add("--databases", arguments.databases);
   add("--endpoints", arguments.endpoints);
+  if (NamesAnotherSpace(arguments)) add("--space", arguments.space);
   add("--cacert", arguments.cacert);
   add("--cert", arguments.cert);
   add("--key", arguments.key);
@@ -57,7 +62,7 @@ std::vector<std::string> WordsOf(const DriversArguments& arguments) {
 
 // In the place of this program.
 int Become(const std::string& what, const DriversArguments& arguments) {
-  if (const Status good = CheckForDrivers(arguments); !good.ok()) return FailToRun("dtx " + what, good.message());
+  if (const Status good = CheckForDrivers(what, arguments); !good.ok()) return FailToRun("dtx " + what, good.message());
   std::vector<std::string> words = WordsOf(arguments);
   words.insert(words.begin(), {server::DriversProgram(), what});
   std::vector<char*> raw;
@@ -77,7 +82,7 @@ int RunFile(const DriversArguments& arguments) {
 
 int Serve(const DriversArguments& arguments) {
   const auto refuse = [](const Status& why) { return FailToRun("dtx serve", why.message()); };
-  if (const Status good = CheckForDrivers(arguments); !good.ok()) return refuse(good);
+  if (const Status good = CheckForDrivers("serve", arguments); !good.ok()) return refuse(good);
   server::LedgerServerOptions options;
   const Result<env::HostPort> listen = env::ParseHostPort(arguments.listen);
   if (!listen.ok()) return refuse(listen.status());

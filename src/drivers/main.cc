@@ -24,6 +24,7 @@ std::atomic<bool> g_stop = false;
 
 struct Arguments {
   std::string endpoints = "127.0.0.1:2379";
+  std::string space;
   std::string databases;
   std::string user;
   std::string password_file;
@@ -53,7 +54,8 @@ Result<client::StoreAccess> AccessOf(const Arguments& arguments) {
     if (!made.ok()) return made.status();
     tls = *std::move(made);
   }
-  Result<std::vector<client::Endpoint>> endpoints = client::ParseEndpoints(arguments.endpoints, tls);
+  Result<std::vector<client::Endpoint>> endpoints =
+      client::InSpace(arguments.space, client::ParseEndpoints(arguments.endpoints, tls));
   if (!endpoints.ok()) return endpoints.status();
   client::ClientOptions options;
   options.user = arguments.user;
@@ -87,6 +89,7 @@ int Main(int argc, char** argv) {
   };
   CLI::App* const recover = app.add_subcommand("recover", "End what programs have left prepared, until it is stopped.");
   add(recover);
+  recover->add_option("--space", arguments.space, "the space whose transactions are recovered; default without it");
   recover->add_option("--name", arguments.name, "how others see who looks after transactions; without it this host");
   // For `quorate serve --databases`, which may be killed.
   recover->add_flag("--with-parent", arguments.with_parent, "end when the program that started this one has")

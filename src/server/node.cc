@@ -456,6 +456,7 @@ class Node {
     spaces_->fleet().Tick();
     spaces_->backups().Tick();
     spaces_->integrity().Tick();
+    spaces_->ledgers().Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->Keep();

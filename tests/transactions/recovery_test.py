@@ -60,6 +60,33 @@ def a_member_ends_what_programs_leave():
         wait_for("the other's report", lambda: recoverer(alive) not in (None, "", by))
 
 
+def a_space_without_recovery_is_a_finding_until_recovery_runs_for_it():
+    with Shop(recovers=True) as shop:
+        (member,) = shop.cluster.members
+        at = ["--endpoints", member.etcd]
+
+        def in_space(call, **request):
+            sent = urllib.request.Request(f"http://{member.etcd}/v3/dtx/{call}", json.dumps(request).encode(), {"quorate-space": "eu"})
+            with urllib.request.urlopen(sent, timeout=PATIENCE_SECONDS) as answer:
+                return json.load(answer)
+
+        def doctor_warns():
+            return "dtx recover --space eu" in subprocess.run([QUORATE, "doctor", "--json", *at], capture_output=True, text=True).stdout
+        subprocess.run([QUORATE, "space", "create", "eu", *at], check=True, capture_output=True)
+        begun = in_space("begin", databases=["orders"], limit_ms=DECIDER_LIMIT_MS)
+        shop.orders.ask(f"BEGIN; UPDATE account SET amount = amount - 1; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
+        assert in_space("decide", id=begun["id"])["outcome"] == "COMMIT"
+        wait_for("the finding", doctor_warns)
+        assert member.metric("quorate_transactions_database_problems") == 1
+        with subprocess.Popen([QUORATE, "dtx", "recover", "--space", "eu", "--databases", str(shop.databases), *at]) as recovery:
+            try:
+                wait_for("the branch to be committed", lambda: shop.orders.prepared() == [])
+                assert shop.orders.amounts() == [START - 1]
+                wait_for("the finding to clear", lambda: not doctor_warns())
+            finally:
+                recovery.terminate()
+
+
 def the_oldest_in_doubt_is_shown():
     with Shop(recovers=True) as shop:
         (member,) = shop.cluster.members
@@ -214,7 +241,7 @@ if __name__ == "__main__":
     if databases.missing():
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
-    run([a_member_ends_what_programs_leave, the_oldest_in_doubt_is_shown,
+    run([a_member_ends_what_programs_leave, a_space_without_recovery_is_a_finding_until_recovery_runs_for_it, the_oldest_in_doubt_is_shown,
          what_somebody_has_ended_by_hand_is_told_where_a_person_decides, users_and_their_rights_do_not_keep_a_member_from_it, beside_an_etcd,
          a_restored_store_rolls_nothing_back_until_a_person_has_looked, recovery_goes_on_after_a_lost_report_and_forgets_what_is_old,
          many_are_ended_soon])

@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // another member takes over well within this time
 constexpr std::size_t kOpenKeysPerPoll = 10'000;
+constexpr std::int64_t kOldestKeysRead = 100;
 
 using Found = std::vector<txn::StoredValue>;
 
@@ -83,6 +84,22 @@ class AbandonedFinder : public std::enable_shared_from_this<AbandonedFinder> {
 
 }  // namespace
 
+void FindDatabaseWithoutRecovery(coord::Machine& machine, std::function<void(std::string database)> done) {
+  const auto examine = [done](const Found& oldest) {
+    for (const txn::Entry& entry : txn::ParseEntries(oldest)) {
+      if (!entry.databases.empty()) return done(entry.databases.front());
+    }
+    done({});
+  };
+  ReadLedgerKeys(
+      machine, {std::string(txn::kReportKey), {}}, 1, [&machine, examine, done = std::move(done)](const Found& report) {
+        if (!report.empty()) return done({});
+        const txn::KeyRange all = txn::AllEntries({});
+        const std::string stop = machine.StopOf({.key = all.first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
+        ReadLedgerKeys(machine, {all.first, stop.empty() ? all.end : stop}, kOldestKeysRead, examine);
+      });
+}
+
 RecoveryReport::Read RecoveryReport::From(coord::Machine& machine) {
   return [&machine, finder = std::make_shared<AbandonedFinder>(machine)](const AbandonedFinder::Done& done) {
     ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1, [finder, done](const Found& report) {
@@ -112,7 +129,7 @@ std::string RecoveryReport::RecoveryProblem() const {
 }
 
 std::vector<std::string> RecoveryReport::DatabaseProblems() const {
-  std::vector<std::string> problems;
+  std::vector<std::string> problems = space_problems_ ? space_problems_() : std::vector<std::string>();
   for (const txn::DatabaseLine& line : last_.databases) {
     if (!line.trouble.empty()) problems.push_back(line.name + ": " + line.trouble);
   }

@@ -17,6 +17,10 @@
 
 namespace quorate::server {
 
+// Calls `done` with a database that one of the oldest transactions in `machine` names. The name is empty if there is
+// none, or if a recovery is running there. `done` is not called if a read fails.
+void FindDatabaseWithoutRecovery(coord::Machine& machine, std::function<void(std::string database)> done);
+
 class RecoveryReport {
  public:
   // Reads the report's key: `done` gets its value, empty if there is none, now or later or, where it fails, never.
@@ -27,6 +31,11 @@ class RecoveryReport {
 
   // Declares that this process runs quorate-drivers. `drivers_problem` returns why that program is not running.
   void ExpectRecovery(std::function<std::string()> drivers_problem);
+
+  // Adds the lines that `space_problems` returns to DatabaseProblems. They concern spaces other than `default`.
+  void IncludeSpaces(std::function<std::vector<std::string>()> space_problems) {
+    space_problems_ = std::move(space_problems);
+  }
 
   // Reads it; what cannot be read at once is there next time.
   const txn::Report& Look();
@@ -42,6 +51,7 @@ class RecoveryReport {
   const Read read_;
   txn::Report last_;
   std::function<std::string()> drivers_problem_;
+  std::function<std::vector<std::string>()> space_problems_;
   std::uint64_t reported_ms_ = 0;  // when a report was last present, by the monotonic clock
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -92,7 +92,11 @@ void CheckRecovery(const Picture& picture, Findings* out) {
          Say(member.name, " has --databases, but cannot end abandoned transactions: ", member.recovery_problem),
          {{"Install quorate-drivers beside quorate, and read the log lines that begin with \"databases:\""}}});
   }
-  for (const std::string& problem : picture.best().database_problems) {
+  // Only the members that hold a replica of a space know that space's problems.
+  std::set<std::string> problems;
+  for (const Vitals& member : picture.heard())
+    problems.insert(member.database_problems.begin(), member.database_problems.end());
+  for (const std::string& problem : problems) {
     out->push_back({Severity::kWarning,
                     Check::kTransactions,
                     "",

@@ -140,6 +140,7 @@ void Serving::OpenFronts() {
   reactors_.emplace(*metered_, executor_, has_port ? etcd_.get() : nullptr);
   member_->host.backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
   recovery_.emplace(RecoveryReport::From(machine()));
+  recovery_->IncludeSpaces([this] { return member_->spaces.ledgers().Problems(); });
   access_.emplace(config_, member_->host, member_->spaces.fleet());
   TakePulse();
   admin_ = std::make_unique<Admin>(Sources(),

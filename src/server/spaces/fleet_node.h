@@ -9,6 +9,7 @@
 #include "server/config/config.h"
 #include "server/spaces/backup/backups.h"
 #include "server/spaces/integrity.h"
+#include "server/spaces/ledger_scanner.h"
 #include "server/spaces/overview.h"
 #include "server/spaces/service.h"
 
@@ -35,6 +36,7 @@ class FleetNode {
   Backups& backups() { return *backups_; }
   Overview& overview() { return overview_; }
   IntegrityGuard& integrity() { return integrity_; }
+  LedgerScanner& ledgers() { return ledgers_; }
 
  private:
   const Parts parts_;
@@ -43,6 +45,7 @@ class FleetNode {
   fleet::Transactions transactions_{fleet_, backends_};
   Overview overview_{fleet_};
   IntegrityGuard integrity_{fleet_, parts_.restart};
+  LedgerScanner ledgers_{fleet_};
   Service service_{parts_.config, fleet_};
   const std::unique_ptr<Backups> backups_ = Backups::Make(fleet_, service_, transactions_);
 };

@@ -134,7 +134,7 @@ class BeginCall final : public LedgerRequest<quorate::v1::BeginRequest> {
     if (Status good = CheckId(request_.id()); !good.ok()) return good;
     RETURN_IF_ERROR(txn::MayBegin(request_.id(), now));
     if (request_.limit_ms() < 0 || request_.limit_ms() > kLimitMaxMs)
-      return Status::InvalidArgument("limit_ms is at most " + std::to_string(kLimitMaxMs));
+      return Status::InvalidArgument("limit_ms must be between 0 and " + std::to_string(kLimitMaxMs));
     databases_.assign(request_.databases().begin(), request_.databases().end());
     std::sort(databases_.begin(), databases_.end());
     databases_.erase(std::unique(databases_.begin(), databases_.end()), databases_.end());

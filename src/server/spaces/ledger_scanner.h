@@ -1,0 +1,38 @@
+// LedgerScanner finds the spaces that have SQL transactions but no recovery.
+//
+// A client of a space records its SQL transactions in that space, but `serve --databases` recovers only `default`. If
+// nobody runs `quorate dtx recover --space`, the branches of a client that dies stay prepared. The scanner visits a few
+// local replicas each second, so its cost does not grow with the number of spaces.
+//
+// Owned by FleetNode. Runs on the main thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "fleet/fleet.h"
+
+namespace quorate::server::spaces {
+
+class LedgerScanner {
+ public:
+  explicit LedgerScanner(fleet::Fleet& fleet) : fleet_(fleet) {}
+
+  void Tick();
+  // Returns lines of the form "DATABASE: problem", for at most ten spaces.
+  std::vector<std::string> Problems() const;
+
+ private:
+  void Scan(fleet::Copy& replica);
+
+  fleet::Fleet& fleet_;
+  std::uint64_t next_scan_ns_ = 0;
+  GroupId last_scanned_;
+  std::map<GroupId, std::string> problems_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::server::spaces
