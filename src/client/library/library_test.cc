@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 #include <quorate/client.h>
 #include <quorate/locks.h>
+#include <quorate/transaction.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -241,6 +242,26 @@ TEST(ClientLibrary, AForkedChildIsToldToMakeAClientOfItsOwn) {
   int status = -1;
   ASSERT_EQ(::waitpid(child, &status, 0), child);
   EXPECT_EQ(status, 0);
+}
+
+TEST(ClientLibrary, AForkedChildDoesNotRepeatItsParentsTransactionIds) {
+  const auto random_part_of_next_id = [] {
+    Client client(DeadAddress());
+    const std::string id = Transaction::Begin(client, {})->id();
+    return id.substr(id.find('-'));
+  };
+  random_part_of_next_id();  // Any generator is seeded before the fork.
+  int ends[2];
+  ASSERT_EQ(::pipe(ends), 0);
+  const pid_t child = ::fork();
+  const std::string own = random_part_of_next_id();
+  if (child == 0) ::_exit(::write(ends[1], own.data(), own.size()) < 0 ? 1 : 0);
+  ::close(ends[1]);
+  char of_child[32] = {};
+  EXPECT_GT(::read(ends[0], of_child, sizeof of_child - 1), 0);
+  ::close(ends[0]);
+  ASSERT_EQ(::waitpid(child, nullptr, 0), child);
+  EXPECT_NE(own, of_child);
 }
 
 TEST(ClientLibrary, ATokenThatIsRefusedIsReplaced) {

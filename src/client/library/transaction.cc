@@ -1,9 +1,9 @@
+#include <quorate/across.h>
 #include <quorate/transaction.h>
 
 #include <algorithm>
 #include <map>
 #include <optional>
-#include <random>
 #include <thread>
 #include <utility>
 
@@ -31,11 +31,6 @@ constexpr milliseconds kLingerMax(5);   // of a decision, for others
 constexpr char kWhatAnIdIs[] =
     "a transaction's id is milliseconds since 1970, a dash and 1 to 22 letters or digits: 1766327211123-4f2a9c";
 const std::string kNobody(16, '0');  // the service's part in a name that no ledger gave
-
-std::string NewId() {
-  thread_local std::mt19937_64 random{std::random_device()()};
-  return txn::MakeTransactionId(WallMs(), random());
-}
 
 Error Wrong(std::string text) {
   return {ErrorCode::kInvalidArgument, std::move(text)};
@@ -91,7 +86,7 @@ class Transaction::Impl {
  public:
   Impl(std::shared_ptr<Client::Core> core, TransactionOptions options)
       : core_(std::move(core)), options_(std::move(options)), own_id_(!options_.id.empty()), began_ms_(WallMs()) {
-    if (!own_id_) options_.id = NewId();
+    if (!own_id_) options_.id = Across::NewId();
     ++core_->ledger.transactions;
   }
   ~Impl() {
@@ -348,7 +343,7 @@ void Transaction::Impl::AskLedger(const txn::Order& order, const Txn* keys) {
     std::vector<std::string> names;
     names.reserve(databases_.size());
     for (const auto& [name, database] : databases_) names.push_back(name);
-    arguments.next = BeginningOf(NewId(), std::move(names), arguments.now_ms, client::kAheadMax);
+    arguments.next = BeginningOf(Across::NewId(), std::move(names), arguments.now_ms, client::kAheadMax);
   }
   Reply<client::LedgerDecision> decided = client::DecideEntry(*core_, arguments, commit ? keys : nullptr, linger_);
   if (arguments.next && (!decided.ok() || decided->next_begun)) {
