@@ -325,7 +325,11 @@ void Recover(client::EtcdClient& store, const std::string& name, const std::vect
     if (!recovery || dtx::MonotonicMs() > identified_ms + options.interval_ms) {
       ledger.ForgetIdentity();
       const Result<txn::LedgerIdentity> identity = ledger.Identify();
-      if (!identity.ok()) continue;
+      if (!identity.ok()) {
+        LogWarn("the ledger cannot be read: " + identity.status().message());
+        std::this_thread::sleep_for(std::chrono::seconds(1));
+        continue;
+      }
       if (!recovery) recovery.emplace(identity->service, identity->restored, names, options);
       recovery->SetRestored(identity->restored);
       identified_ms = dtx::MonotonicMs();

@@ -164,6 +164,7 @@ void DriversProcess::OnOutputEnd() {
     return;
   }
   pid_ = 0;
+  if (dtx::MonotonicMs() >= started_ms_ + kLongestPauseNs / 1'000'000) pause_ns_ = kFirstPauseNs;  // Not a crash loop.
   problem_ = "quorate-drivers has exited";
   StartLater();
 }
