@@ -140,6 +140,8 @@ TEST(EtcdMemberTest, RefusalsAreEtcds) {
   EXPECT_TRUE(Configure({{"listen-client-urls", "http://127.0.0.1:1"}}, true).ok());
   EXPECT_EQ(Refusal({{"listen-peer-urls", "http://example.com:2380"}}),
             "expected IP in URL for binding (http://example.com:2380)");
+  for (const std::string flag : {"listen-peer-urls", "initial-advertise-peer-urls"})
+    EXPECT_EQ(Refusal({{flag, ""}}), "--" + flag + " needs at least one URL");
   EXPECT_EQ(Refusal({{"election-timeout", "300"}}),
             "--election-timeout[300ms] should be at least as 5 times as --heartbeat-interval[100ms]");
   EXPECT_EQ(

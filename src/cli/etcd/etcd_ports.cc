@@ -55,6 +55,9 @@ Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings) {
   }
   RETURN_IF_ERROR(ReadAdvertised(settings, "advertise-client-urls", ports.client, &ports.advertised_client));
   RETURN_IF_ERROR(ReadAdvertised(settings, "initial-advertise-peer-urls", ports.peer, &ports.advertised_peer));
+  if (ports.peer.empty()) return Status::InvalidArgument("--listen-peer-urls needs at least one URL");
+  if (ports.advertised_peer.empty())
+    return Status::InvalidArgument("--initial-advertise-peer-urls needs at least one URL");
   ports.client.insert(ports.client.end(), http.begin(), http.end());
   return ports;
 }
