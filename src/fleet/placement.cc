@@ -129,7 +129,7 @@ bool Mend(coord::Space& space, Nodes& nodes) {
   const std::vector<ReplicaId> before = space.wanted;
   const auto add = [&](ReplicaId instead_of) {
     const NodeFacts* node = BestNode(space, instead_of, nodes);
-    if (node == nullptr || !node->heard) return false;
+    if (node == nullptr || !node->heard || node->quarantined) return false;
     InsertSorted(space.wanted, coord::CopyId(node->id, space.generation + 1));
     return true;
   };

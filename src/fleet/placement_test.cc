@@ -61,6 +61,17 @@ TEST(Placement, ADeadNodesCopyIsGivenUpOnlyForAnother) {
   EXPECT_FALSE(Mend(space, nodes));
 }
 
+TEST(Placement, RepairDoesNotMoveAReplicaToAQuarantinedNode) {
+  Nodes nodes = InZones("aaaa");
+  nodes[0].dead = true;
+  nodes[0].heard = false;
+  nodes[3].quarantined = true;
+  coord::Space space = On("123");
+  EXPECT_FALSE(Mend(space, nodes));
+  nodes[3].quarantined = false;
+  EXPECT_TRUE(Mend(space, nodes));
+}
+
 TEST(Placement, ANodeGetsNoCopyWhileItsFormerOneLeaves) {
   Nodes nodes = InZones("aaa");
   coord::Space space = On("123");
