@@ -1,8 +1,11 @@
 #include <gtest/gtest.h>
 
+#include <filesystem>
+
 #include "server/health/diagnosis.h"
 #include "server/health/exchange.h"
 #include "server/health/lag.h"
+#include "server/health/survey.h"
 #include "server/health/vitals_testing.h"
 
 namespace quorate::server::health {
@@ -170,6 +173,14 @@ TEST_F(VitalsExchangeTest, OnlyWhoAnswersIsToldAgainAndTheRestIsTheGroups) {
   exchange.OnLinkDown(peer, LinkId(1));
   EXPECT_FALSE(exchange.heard().at(peer).vitals);
   EXPECT_EQ(passed, "up frame frame down");
+}
+
+TEST(SurveyTest, TheArchivedDirectoryWithTheHighestNumberIsNamed) {
+  const std::filesystem::path data = std::filesystem::path(::testing::TempDir()) / "survey_archives";
+  for (const char* name : {"set-back-9", "set-back-10", "write-ahead-log"})
+    std::filesystem::create_directories(data / name);
+  EXPECT_EQ(SetAsideIn(data), "set-back-10");
+  std::filesystem::remove_all(data);
 }
 
 }  // namespace

@@ -67,7 +67,8 @@ std::string SetAsideIn(const std::string& data_dir) {
   std::string found;
   for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename();
-    if (name.starts_with("set-back-")) found = std::max(found, name);
+    const bool has_higher_number = std::pair(name.size(), name) > std::pair(found.size(), found);
+    if (name.starts_with("set-back-") && has_higher_number) found = name;
   }
   return found;
 }
