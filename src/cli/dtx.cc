@@ -17,7 +17,7 @@
 #include "cli/output.h"
 #include "client/ledger/ledger_client.h"
 #include "dtx/host.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::cli {
 namespace {

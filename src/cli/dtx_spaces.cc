@@ -10,7 +10,7 @@
 #include "client/ledger/space_steps.h"
 #include "dtx/host.h"
 #include "dtx/settings.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::cli {
 namespace {

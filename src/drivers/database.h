@@ -14,8 +14,8 @@
 
 #include "base/result.h"
 #include "dtx/database_values.h"
-#include "txn/names.h"
-#include "txn/recovery.h"
+#include "txn/sql/names.h"
+#include "txn/sql/recovery.h"
 
 namespace quorate::drivers {
 

@@ -15,8 +15,8 @@
 #include "base/log.h"
 #include "client/ledger/ledger_client.h"
 #include "dtx/host.h"
-#include "txn/recovery.h"
-#include "txn/report.h"
+#include "txn/sql/recovery.h"
+#include "txn/sql/report.h"
 
 namespace quorate::drivers {
 namespace {

@@ -10,8 +10,8 @@
 #include "drivers/recoverer.h"
 #include "dtx/host.h"
 #include "dtx/wire.h"
-#include "txn/retention.h"
-#include "txn/two_phase.h"
+#include "txn/sql/retention.h"
+#include "txn/sql/two_phase.h"
 
 namespace quorate::drivers {
 namespace {

@@ -1,4 +1,4 @@
-// `quorate dtx run`: carries out the steps of a file as one transaction (txn/two_phase.h).
+// `quorate dtx run`: carries out the steps of a file as one transaction (txn/sql/two_phase.h).
 //
 // Called by main.cc. Steps of different databases run side by side, each on a thread of its own.
 #pragma once

@@ -13,8 +13,8 @@
 #include "dtx/sql_guard.h"
 #include "env/posix/file_bytes.h"
 #include "env/posix/host_port.h"
-#include "txn/ledger.h"
-#include "txn/names.h"
+#include "txn/sql/ledger.h"
+#include "txn/sql/names.h"
 
 namespace quorate::dtx {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/prefix.h"
-#include "txn/request.h"
+#include "txn/sql/request.h"
 
 namespace quorate::dtx {
 namespace {
@@ -36,7 +36,7 @@ Compare ToCompare(const txn::Guard& guard) {
   return compare;
 }
 
-// Protobuf's messages, for txn/request.h.
+// Protobuf's messages, for txn/sql/request.h.
 struct Make {
   const v1::DecideRequest* program;  // or null
 

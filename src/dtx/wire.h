@@ -1,4 +1,4 @@
-// What the ledger (txn/ledger.h) asks of the store, as etcd's transactions, and its answers back.
+// What the ledger (txn/sql/ledger.h) asks of the store, as etcd's transactions, and its answers back.
 //
 // Used by the server's own service and by recovery, which speaks to any etcd. Pure functions.
 #pragma once
@@ -9,8 +9,8 @@
 #include "base/result.h"
 #include "etcd/rpc.pb.h"
 #include "quorate/transactions.pb.h"
-#include "txn/ledger.h"
-#include "txn/names.h"
+#include "txn/sql/ledger.h"
+#include "txn/sql/names.h"
 
 namespace quorate::dtx {
 

@@ -20,8 +20,8 @@
 #include "server/zookeeper/ensemble/ensemble_settings.h"
 #include "server/zookeeper/ensemble/java_properties.h"
 #include "server/zookeeper/ensemble/zoo_cfg.h"
-#include "txn/names.h"
-#include "txn/report.h"
+#include "txn/sql/names.h"
+#include "txn/sql/report.h"
 
 namespace quorate::fuzz {
 namespace {

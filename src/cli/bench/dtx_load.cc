@@ -17,7 +17,7 @@
 #include "cli/bench/load.h"
 #include "dtx/host.h"
 #include "quorate/transactions.pb.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::cli {
 namespace {

@@ -1,4 +1,4 @@
-// LedgerClient: the ledger of transactions over databases (txn/ledger.h), in any store that speaks etcd's protocol.
+// LedgerClient: the ledger of transactions over databases (txn/sql/ledger.h), in any store that speaks etcd's protocol.
 //
 // For recovery and for `quorate dtx`. Blocking; one thread, that of its EtcdClient, which outlives it. Each call does
 // what the server's own service does with the same request (quorate.v1.Transactions).
@@ -12,7 +12,7 @@
 #include "base/result.h"
 #include "client/etcd_client.h"
 #include "quorate/transactions.pb.h"
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::client {
 

@@ -9,7 +9,7 @@
 #include "client/fence_metadata.h"
 #include "client/library/call.h"
 #include "client/library/wire_fields.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::client {
 namespace {

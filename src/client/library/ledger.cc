@@ -11,7 +11,7 @@
 
 #include "client/library/call.h"
 #include "client/library/core.h"
-#include "txn/request.h"
+#include "txn/sql/request.h"
 
 namespace quorate::client {
 namespace {
@@ -44,7 +44,7 @@ void AddItems(const Found& found, std::vector<txn::StoredValue>* to) {
     to->push_back({item.key, item.value, item.create_revision, item.mod_revision});
 }
 
-// This library's values, for txn/request.h.
+// This library's values, for txn/sql/request.h.
 struct Make {
   const Txn* keys;  // the program's, or null
 

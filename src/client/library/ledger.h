@@ -1,4 +1,4 @@
-// The ledger of transactions over databases (txn/ledger.h) in the cluster of a Client: the calls of Transaction.
+// The ledger of transactions over databases (txn/sql/ledger.h) in the cluster of a Client: the calls of Transaction.
 //
 // Each waits for the store; Begin may wait later. Any thread but the client's own. Repeating a call changes nothing, so
 // the library sends it to other members too, and who has no answer may ask again.
@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::client {
 

@@ -12,9 +12,9 @@
 #include "client/library/core.h"
 #include "client/library/ledger.h"
 #include "client/library/wire.h"
-#include "txn/names.h"
-#include "txn/retention.h"
-#include "txn/two_phase.h"
+#include "txn/sql/names.h"
+#include "txn/sql/retention.h"
+#include "txn/sql/two_phase.h"
 
 namespace quorate {
 namespace {

@@ -30,7 +30,7 @@ enum class Way : std::uint8_t {
   kAlone = 1,    // there is no other space: it runs at once
   kVotes = 2,    // the votes themselves
   kClassic = 3,  // what the first space logs
-  kRecord = 4,   // a record of the ledger (txn/ledger.h)
+  kRecord = 4,   // a record of the ledger (txn/sql/ledger.h)
 };
 
 struct Terms {

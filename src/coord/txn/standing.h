@@ -1,5 +1,5 @@
 // Standing: where one attempt of a transaction stands in one space, and After: all the ways in which that changes. It
-// is the participant's half of the protocol; txn/attempt.h is the other.
+// is the participant's half of the protocol; txn/cross_space/attempt.h is the other.
 //
 // Plain values, no thread rule. The numbers are on disk. Invariant: a stage never falls, and no outcome becomes
 // another.

@@ -15,7 +15,7 @@
 #include "coord/txn/texts.h"
 #include "fleet/site.h"
 #include "fleet/txn/transactions.h"
-#include "txn/limit_timers.h"
+#include "txn/sql/limit_timers.h"
 
 namespace quorate::fleet::across {
 

@@ -8,7 +8,7 @@
 
 #include "base/bug.h"
 #include "base/codec.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::fleet::across {
 namespace {

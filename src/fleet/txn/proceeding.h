@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "fleet/txn/outbox.h"
-#include "txn/attempt.h"
+#include "txn/cross_space/attempt.h"
 
 namespace quorate::fleet::across {
 

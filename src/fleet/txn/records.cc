@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "txn/fields.h"
+#include "txn/sql/fields.h"
 
 namespace quorate::fleet::across {
 namespace {

@@ -1,5 +1,6 @@
-// Spaces as participants of a transaction with databases. Its record in the ledger (txn/ledger.h) decides, and nothing
-// else: votes are never counted, and never withdrawn. A part is known by the record's name, whoever has prepared it.
+// Spaces as participants of a transaction with databases. Its record in the ledger (txn/sql/ledger.h) decides, and
+// nothing else: votes are never counted, and never withdrawn. A part is known by the record's name, whoever has
+// prepared it.
 //
 // For Transactions and Resolver. Thread rule: the home thread.
 #pragma once

@@ -4,7 +4,7 @@
 
 #include "fleet/txn/order.h"
 #include "fleet/txn/proceeding.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::fleet::across {
 namespace {

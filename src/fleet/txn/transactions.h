@@ -13,8 +13,8 @@
 
 #include "base/result.h"
 #include "coord/spaces.h"
-#include "txn/ledger.h"
-#include "txn/transaction.h"
+#include "txn/cross_space/transaction.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::fleet {
 

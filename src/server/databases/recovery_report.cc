@@ -4,7 +4,7 @@
 #include <string>
 
 #include "dtx/host.h"
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::server {
 namespace {

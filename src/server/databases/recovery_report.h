@@ -1,4 +1,4 @@
-// RecoveryReport: what recovery says of transactions over databases in the store (txn/report.h).
+// RecoveryReport: what recovery says of transactions over databases in the store (txn/sql/report.h).
 //
 // Made by Node, for metrics and the status page, and by LedgerServer. Thread rule: the reactor's thread.
 #pragma once
@@ -13,7 +13,7 @@
 
 #include "coord/machine.h"
 #include "server/metrics/exposition.h"
-#include "txn/report.h"
+#include "txn/sql/report.h"
 
 namespace quorate::server {
 

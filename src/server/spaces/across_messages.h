@@ -8,7 +8,7 @@
 
 #include "base/result.h"
 #include "quorate/transactions.pb.h"
-#include "txn/transaction.h"
+#include "txn/cross_space/transaction.h"
 
 namespace quorate::server::spaces {
 

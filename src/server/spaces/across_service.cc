@@ -13,7 +13,7 @@
 #include "server/spaces/across_messages.h"
 #include "server/spaces/across_weights.h"
 #include "server/spaces/messages.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::server::spaces {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "coord/spaces.h"
-#include "txn/transaction.h"
+#include "txn/cross_space/transaction.h"
 
 namespace quorate::server::spaces {
 

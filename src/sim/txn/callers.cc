@@ -5,7 +5,7 @@
 #include "fleet/txn/records.h"
 #include "sim/fleet/fleet_life.h"
 #include "sim/fleet/space_monitors.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::sim::across {
 namespace {

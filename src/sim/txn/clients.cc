@@ -9,7 +9,7 @@
 #include "sim/fleet/operator.h"
 #include "sim/txn/appenders.h"
 #include "sim/txn/bank.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::sim::across {
 namespace {

@@ -7,7 +7,7 @@
 #include "base/prefix.h"
 #include "coord/txn/precheck.h"
 #include "frontend/etcd/services.h"
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::frontend::etcd {
 namespace {

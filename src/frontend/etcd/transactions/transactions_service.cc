@@ -10,8 +10,8 @@
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/errors.h"
 #include "quorate/transactions.pb.h"
-#include "txn/names.h"
-#include "txn/retention.h"
+#include "txn/sql/names.h"
+#include "txn/sql/retention.h"
 
 namespace quorate::frontend::etcd {
 namespace {

@@ -1,5 +1,5 @@
 // quorate.v1.Transactions: the outcomes of transactions over databases and keys, each taken by one transaction of the
-// store (txn/ledger.h).
+// store (txn/sql/ledger.h).
 //
 // Used by EtcdFrontend, and by `quorate dtx serve` beside an etcd. Thread rule: the reactor's thread. All is done by
 // calls of KV in the caller's name (LocalCall): who may write below quorate/dtx/ may use it, and the program's own keys
@@ -18,7 +18,7 @@
 #include "env/random.h"
 #include "frontend/etcd/calls/local_call.h"
 #include "net/grpc_server.h"
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::frontend::etcd {
 

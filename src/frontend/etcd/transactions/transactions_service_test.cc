@@ -7,8 +7,8 @@
 
 #include "frontend/etcd/testing/auth_fixture.h"
 #include "quorate/transactions.pb.h"
-#include "txn/names.h"
-#include "txn/retention.h"
+#include "txn/sql/names.h"
+#include "txn/sql/retention.h"
 
 namespace quorate::frontend::etcd {
 namespace {

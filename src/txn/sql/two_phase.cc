@@ -1,4 +1,4 @@
-#include "txn/two_phase.h"
+#include "txn/sql/two_phase.h"
 
 #include <algorithm>
 #include <utility>

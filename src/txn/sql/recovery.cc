@@ -1,4 +1,4 @@
-#include "txn/recovery.h"
+#include "txn/sql/recovery.h"
 
 #include <algorithm>
 #include <limits>
@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/bug.h"
-#include "txn/retention.h"
+#include "txn/sql/retention.h"
 
 namespace quorate::txn {
 namespace {

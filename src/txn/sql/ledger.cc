@@ -1,4 +1,4 @@
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 #include <algorithm>
 #include <array>
@@ -6,8 +6,8 @@
 
 #include "base/bug.h"
 #include "base/prefix.h"
-#include "txn/fields.h"
-#include "txn/names.h"
+#include "txn/sql/fields.h"
+#include "txn/sql/names.h"
 
 namespace quorate::txn {
 namespace {

@@ -1,10 +1,10 @@
-// What the ledger asks (txn/ledger.h) in the shape of etcd's transactions, whichever library's values hold them.
+// What the ledger asks (txn/sql/ledger.h) in the shape of etcd's transactions, whichever library's values hold them.
 //
 // Used by dtx/wire.cc over protobuf's messages, and by the C++ client over its own values. `Make` and `Read` know
 // those. Pure functions.
 #pragma once
 
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::txn {
 

@@ -1,4 +1,4 @@
-#include "txn/limit_timers.h"
+#include "txn/sql/limit_timers.h"
 
 #include <algorithm>
 

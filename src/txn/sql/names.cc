@@ -1,4 +1,4 @@
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 #include <algorithm>
 #include <charconv>

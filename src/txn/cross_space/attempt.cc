@@ -1,4 +1,4 @@
-#include "txn/attempt.h"
+#include "txn/cross_space/attempt.h"
 
 #include <bit>
 

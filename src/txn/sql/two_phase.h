@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::txn {
 

@@ -29,7 +29,7 @@ struct Part {
 
 // If the compares of all parts hold, each runs its `success`, else each its `failure`.
 struct Transaction {
-  std::string id;                 // txn/names.h; empty: its caller will not repeat it
+  std::string id;                 // txn/sql/names.h; empty: its caller will not repeat it
   std::vector<Part> parts;        // one for a space, in any order
   bool revisions = false;         // the answer waits until all spaces have written
   bool classic = false;           // two rounds, and it blocks while the node that was asked is away
@@ -53,7 +53,7 @@ struct TransactionAnswer {
   std::vector<PartAnswer> parts;  // in the request's order
 };
 
-// An attempt of a transaction with databases, in the ledger of the space "default" (txn/ledger.h).
+// An attempt of a transaction with databases, in the ledger of the space "default" (txn/sql/ledger.h).
 struct RecordName {
   std::string id;
   std::uint32_t attempt = 1;

@@ -5,7 +5,7 @@
 //   t/ID/AA/outcome      commit or abort: written once, by one transaction of the store, with the program's own keys
 //   t/ID/AA/ended        when recovery had to end its branches, and which it found of a person's outcome
 //   open/ID/AA           is there while there is no outcome, or a person's is not carried out everywhere
-//   recovering           what recovery says (txn/report.h), as long as somebody recovers
+//   recovering           what recovery says (txn/sql/report.h), as long as somebody recovers
 //
 // A call says what to ask of the store and is given the answer, until it is done. The adapter (frontend/dtx) puts the
 // program's own compares and operations where with_program says so. Nothing here remembers: any member, and a server

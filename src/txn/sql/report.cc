@@ -1,9 +1,9 @@
-#include "txn/report.h"
+#include "txn/sql/report.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "txn/fields.h"
+#include "txn/sql/fields.h"
 
 namespace quorate::txn {
 namespace {

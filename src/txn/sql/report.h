@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "txn/recovery.h"
+#include "txn/sql/recovery.h"
 
 namespace quorate::txn {
 

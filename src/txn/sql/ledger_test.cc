@@ -1,15 +1,15 @@
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "txn/limit_timers.h"
-#include "txn/names.h"
-#include "txn/recovery.h"
-#include "txn/report.h"
-#include "txn/testing/model_store.h"
+#include "txn/sql/limit_timers.h"
+#include "txn/sql/names.h"
+#include "txn/sql/recovery.h"
+#include "txn/sql/report.h"
+#include "txn/sql/testing/model_store.h"
 
 namespace quorate::txn {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "txn/names.h"
+#include "txn/sql/names.h"
 
 namespace quorate::txn {
 

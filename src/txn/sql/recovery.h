@@ -26,9 +26,9 @@
 #include <vector>
 
 #include "base/result.h"
-#include "txn/ledger.h"
-#include "txn/limit_timers.h"
-#include "txn/names.h"
+#include "txn/sql/ledger.h"
+#include "txn/sql/limit_timers.h"
+#include "txn/sql/names.h"
 
 namespace quorate::txn {
 

@@ -2,7 +2,7 @@
 // attempt: requests in any order, refused, or unanswered and then executed at any later time and any number of times;
 // resolvers that begin whenever there is a row; a space that is deleted by force and still answers some. From each
 // state in which all have died, one more resolver must end it.
-#include "txn/attempt.h"
+#include "txn/cross_space/attempt.h"
 
 #include <gtest/gtest.h>
 

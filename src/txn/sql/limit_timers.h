@@ -14,7 +14,7 @@
 #include <string>
 #include <utility>
 
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::txn {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "txn/ledger.h"
+#include "txn/sql/ledger.h"
 
 namespace quorate::txn {
 

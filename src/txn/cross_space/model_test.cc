@@ -11,11 +11,11 @@
 #include <utility>
 #include <vector>
 
-#include "txn/ledger.h"
-#include "txn/names.h"
-#include "txn/recovery.h"
-#include "txn/testing/model_store.h"
-#include "txn/two_phase.h"
+#include "txn/sql/ledger.h"
+#include "txn/sql/names.h"
+#include "txn/sql/recovery.h"
+#include "txn/sql/testing/model_store.h"
+#include "txn/sql/two_phase.h"
 
 namespace quorate::txn {
 namespace {
