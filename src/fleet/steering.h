@@ -14,8 +14,8 @@
 #include <memory>
 
 #include "fleet/site.h"
-#include "members/group_control.h"
-#include "members/reconfiguration.h"
+#include "host/membership/group_control.h"
+#include "host/membership/reconfiguration.h"
 
 namespace quorate::fleet {
 

@@ -1,2 +1,2 @@
-quorate_library(host DEPS quorate_base quorate_env quorate_consensus quorate_wal quorate_replica quorate_store quorate_coord quorate_members)
+quorate_library(host DEPS quorate_base quorate_env quorate_consensus quorate_wal quorate_replica quorate_store quorate_coord)
 quorate_tests(host)

@@ -16,11 +16,11 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "env/pacer.h"
+#include "host/membership/present.h"
 #include "host/options.h"
 #include "host/quorum_guards.h"
 #include "host/snapshot_downloads.h"
 #include "host/token_renewals.h"
-#include "members/present.h"
 #include "replica/group.h"
 
 namespace quorate::host {

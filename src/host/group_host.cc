@@ -12,11 +12,11 @@
 #include "host/group_backend.h"
 #include "host/hand_over.h"
 #include "host/housekeeping.h"
+#include "host/membership/group_control.h"
+#include "host/membership/reconfiguration.h"
 #include "host/quorum_guards.h"
 #include "host/snapshot_check.h"
 #include "host/snapshot_downloads.h"
-#include "members/group_control.h"
-#include "members/reconfiguration.h"
 #include "replica/member_snapshots.h"
 
 namespace quorate::host {

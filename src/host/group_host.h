@@ -3,7 +3,7 @@
 // a group through it, so what is found there is true here.
 //
 // Made by server/node and sim/member. Thread rule: the group's executor thread. Not here, since a node has them once:
-// the log, the links and the table of peers (members/peer_table.h), and a damaged keyspace
+// the log, the links and the table of peers (host/membership/peer_table.h), and a damaged keyspace
 // (server/directory/keyspace.h).
 #pragma once
 
@@ -15,8 +15,8 @@
 #include "coord/machine.h"
 #include "host/feature_level.h"
 #include "host/group_backend.h"
+#include "host/membership/present.h"
 #include "host/options.h"
-#include "members/present.h"
 #include "replica/group.h"
 
 namespace quorate::host {

@@ -11,9 +11,9 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "host/group_backend.h"
+#include "host/membership/present.h"
 #include "host/options.h"
 #include "host/session_grace.h"
-#include "members/present.h"
 
 namespace quorate::host {
 

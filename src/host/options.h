@@ -20,7 +20,7 @@
 #include "env/executor.h"
 #include "env/transport.h"
 #include "host/auto_compaction.h"
-#include "members/peer_table.h"
+#include "host/membership/peer_table.h"
 #include "replica/group.h"
 #include "replica/snapshot_receiver.h"
 #include "replica/snapshot_sender.h"
@@ -79,7 +79,7 @@ struct Surroundings {
   std::function<Status(ReplicaId)> let_leave = [](ReplicaId) { return Status::Ok(); };  // before one is removed
   std::function<std::vector<std::string>()> troubles = [] { return std::vector<std::string>(); };  // status names them
   std::function<void()> on_applied = [] {};  // after each turn in which entries were applied
-  std::function<void()> on_present = [] {};  // the tables say what is so now (members/present.h)
+  std::function<void()> on_present = [] {};  // the tables say what is so now (host/membership/present.h)
   std::function<void()> chores = [] {};      // about every 100 ms, while the group is awake
   OpenEtcdFile open_etcd_file;               // REQUIRED where clients may ask for one
   // What stands between the group and its state machine, which outlives it. Empty: nothing does.

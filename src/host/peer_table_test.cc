@@ -1,5 +1,5 @@
 // Whom a member dials, and what its data directory says of the others, while the table changes.
-#include "members/peer_table.h"
+#include "host/membership/peer_table.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -19,7 +19,7 @@
 #include "env/posix/posix_disk.h"
 #include "env/posix/tcp_transport.h"
 #include "host/group_host.h"
-#include "members/peer_table.h"
+#include "host/membership/peer_table.h"
 #include "net/reactor.h"
 #include "replica/snapshot_directory.h"
 #include "server/config/secrets.h"

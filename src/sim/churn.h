@@ -15,7 +15,7 @@
 #include "base/ids.h"
 #include "consensus/core.h"
 #include "coord/command.h"
-#include "members/peer_table.h"
+#include "host/membership/peer_table.h"
 #include "sim/cluster.h"
 #include "sim/random.h"
 

@@ -10,7 +10,7 @@
 
 #include "env/executor.h"
 #include "host/group_host.h"
-#include "members/peer_table.h"
+#include "host/membership/peer_table.h"
 #include "sim/network.h"
 
 namespace quorate::sim {

@@ -1,5 +1,5 @@
 // Members: the member table, kMembership. Who should belong to the cluster, and what each member published about
-// itself. Consensus follows it (members/reconfiguration.h); clients are told it.
+// itself. Consensus follows it (host/membership/reconfiguration.h); clients are told it.
 //
 // Owned by Machine. Thread rule: the owner's thread.
 //

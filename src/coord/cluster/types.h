@@ -2,7 +2,7 @@
 // understand. Made by frontends and by server/, executed by coord::Machine. Plain values, no thread rule.
 //
 // The member table is the desired configuration: a command changes it at once, and server/ then takes the consensus
-// group there step by step (members/reconfiguration.h). Only AlarmRequest is about something else.
+// group there step by step (host/membership/reconfiguration.h). Only AlarmRequest is about something else.
 #pragma once
 
 #include <cstddef>

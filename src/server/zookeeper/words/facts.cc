@@ -10,7 +10,7 @@
 #include <filesystem>
 
 #include "base/version.h"
-#include "members/group_control.h"
+#include "host/membership/group_control.h"
 #include "server/directory/keyspace.h"
 
 namespace quorate::server::zookeeper {

@@ -16,7 +16,7 @@
 
 #include "coord/machine.h"
 #include "env/executor.h"
-#include "members/present.h"
+#include "host/membership/present.h"
 #include "replica/group.h"
 
 namespace quorate::members {

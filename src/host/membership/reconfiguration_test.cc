@@ -1,4 +1,4 @@
-#include "members/reconfiguration.h"
+#include "host/membership/reconfiguration.h"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
-#include "members/group_control.h"
+#include "host/membership/group_control.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
-#include "members/group_testing.h"
+#include "host/membership/group_testing.h"
 
 namespace quorate::members {
 namespace {

@@ -1,4 +1,4 @@
-#include "members/present.h"
+#include "host/membership/present.h"
 
 namespace quorate::members {
 namespace {

@@ -1,8 +1,8 @@
-#include "members/present.h"
+#include "host/membership/present.h"
 
 #include <gtest/gtest.h>
 
-#include "members/group_testing.h"
+#include "host/membership/group_testing.h"
 
 namespace quorate::members {
 namespace {

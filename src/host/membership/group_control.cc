@@ -1,4 +1,4 @@
-#include "members/group_control.h"
+#include "host/membership/group_control.h"
 
 #include <utility>
 

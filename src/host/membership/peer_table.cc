@@ -1,4 +1,4 @@
-#include "members/peer_table.h"
+#include "host/membership/peer_table.h"
 
 #include <algorithm>
 #include <utility>

@@ -6,7 +6,7 @@
 #include <functional>
 #include <set>
 
-#include "members/reconfiguration.h"
+#include "host/membership/reconfiguration.h"
 #include "replica/group.h"
 
 namespace quorate::members {

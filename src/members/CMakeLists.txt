@@ -1,2 +1,0 @@
-quorate_library(members DEPS quorate_base quorate_env quorate_consensus quorate_replica quorate_coord)
-quorate_tests(members)
