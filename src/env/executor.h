@@ -14,7 +14,7 @@ class Executor {
   virtual ~Executor() = default;
   virtual void Post(std::function<void()> task) = 0;
   // For the completions of what a node has once (log, disk, store, links), which come on its home thread: `task` runs
-  // from inside, unless this executor is elsewhere just now (edge/strand.h). They keep their order.
+  // from inside, unless this executor is elsewhere just now (worker/strand.h). They keep their order.
   virtual void Dispatch(std::function<void()> task) { task(); }  // NOLINT(performance-unnecessary-value-param)
   virtual TimerId After(std::uint64_t delay_ns, std::function<void()> task) = 0;
   virtual void Cancel(TimerId timer) = 0;  // the task will not run; unknown or past timers are ignored

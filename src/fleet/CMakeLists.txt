@@ -1,2 +1,2 @@
-quorate_library(fleet DEPS quorate_host quorate_edge quorate_txn)
+quorate_library(fleet DEPS quorate_host quorate_worker quorate_txn)
 quorate_tests(fleet)

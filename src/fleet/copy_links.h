@@ -13,9 +13,9 @@
 #include <set>
 #include <vector>
 
-#include "edge/strand.h"
 #include "env/transport.h"
 #include "fleet/router.h"
+#include "worker/strand.h"
 
 namespace quorate::fleet {
 

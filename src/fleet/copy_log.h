@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "edge/strand.h"
 #include "wal/log.h"
+#include "worker/strand.h"
 
 namespace quorate::fleet {
 

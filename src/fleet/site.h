@@ -12,13 +12,13 @@
 
 #include "base/check.h"
 #include "coord/space/table.h"
-#include "edge/strand.h"
 #include "env/random.h"
 #include "fleet/lending.h"
 #include "fleet/report.h"
 #include "fleet/router.h"
 #include "host/group_host.h"
 #include "store/engine.h"
+#include "worker/strand.h"
 
 namespace quorate::fleet {
 

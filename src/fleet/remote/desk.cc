@@ -4,7 +4,7 @@
 #include <variant>
 
 #include "coord/errors.h"
-#include "edge/shortcuts.h"
+#include "worker/shortcuts.h"
 
 namespace quorate::fleet::remote {
 namespace {

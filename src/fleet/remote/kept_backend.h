@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "coord/backend.h"
-#include "edge/strand.h"
+#include "worker/strand.h"
 
 namespace quorate::fleet::remote {
 

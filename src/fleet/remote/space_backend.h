@@ -12,9 +12,9 @@
 #include <optional>
 #include <utility>
 
-#include "edge/home.h"
-#include "edge/shortcuts.h"
 #include "fleet/remote/watches.h"
+#include "worker/home.h"
+#include "worker/shortcuts.h"
 
 namespace quorate::fleet::remote {
 

@@ -12,10 +12,10 @@
 #include <string>
 
 #include "coord/backend.h"
-#include "edge/shortcuts.h"
 #include "env/executor.h"
 #include "env/random.h"
 #include "frontend/etcd/auth/passwords.h"
+#include "worker/shortcuts.h"
 
 namespace quorate::frontend::etcd {
 

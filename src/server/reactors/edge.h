@@ -12,12 +12,12 @@
 #include <string>
 #include <thread>
 
-#include "edge/edge_backend.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "net/listener.h"
 #include "server/spaces/doors/doors.h"
+#include "worker/edge_backend.h"
 
 namespace quorate::server {
 

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "edge/home.h"
 #include "frontend/etcd/wiring.h"
 #include "net/listener.h"
+#include "worker/home.h"
 
 namespace quorate::server {
 
@@ -46,11 +46,11 @@ class Reactors {
   std::uint64_t stalled_ns() const;  // The total length of the stalled intervals.
   std::vector<env::Executor*> OfEdges() const;
   void Stop();  // while the group is there, and no space is lent
-  // The group may have changed (edge/home.h).
+  // The group may have changed (worker/home.h).
   void Publish() {
     if (!edges_.empty()) home_.Publish();
   }
-  bool LagWithEvents();             // any edge (edge/watch_feed.h)
+  bool LagWithEvents();             // any edge (worker/watch_feed.h)
   void Look(std::uint64_t now_ns);  // several times a second
 
   // Asks every reactor for its numbers; without edges `done` is called from inside.

@@ -84,7 +84,7 @@ std::vector<SeededBug> BugsOfCrossings() {
        {"linearizability", "revision"}},
       {"strand_leaves_its_timers",
        "a space's timers do not go with it to another reactor",
-       "edge/strand.h",
+       "worker/strand.h",
        {"answered", "liveness", "sleep"}},
   };
 }

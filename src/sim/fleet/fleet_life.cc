@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "edge/edge_backend.h"
 #include "replica/snapshot_directory.h"
 #include "sim/fleet/space_monitors.h"
 #include "sim/observed_machine.h"
+#include "worker/edge_backend.h"
 
 namespace quorate::sim {
 

@@ -17,12 +17,12 @@
 #include <utility>
 
 #include "base/result.h"
-#include "edge/edge_backend.h"
 #include "etcd/rpc.pb.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "frontend/etcd/testing/fake_backend.h"
 #include "frontend/etcd/testing/home_thread_testing.h"
 #include "net/grpc_server.h"
+#include "worker/edge_backend.h"
 
 namespace quorate::frontend::etcd {
 

@@ -12,8 +12,8 @@
 #include <thread>
 #include <utility>
 
-#include "edge/home.h"
 #include "frontend/etcd/testing/fake_backend.h"
+#include "worker/home.h"
 
 namespace quorate::frontend::etcd {
 

@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
-#include "edge/trips.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "frontend/etcd/http/gateway.h"
 #include "server/spaces/doors/lobby.h"
+#include "worker/trips.h"
 
 namespace quorate::server::spaces {
 

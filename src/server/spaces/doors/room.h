@@ -9,9 +9,9 @@
 #include <string_view>
 #include <vector>
 
-#include "edge/edge_backend.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "server/spaces/doors/lobby.h"
+#include "worker/edge_backend.h"
 
 namespace quorate::server::spaces {
 

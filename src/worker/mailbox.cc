@@ -1,4 +1,4 @@
-#include "edge/mailbox.h"
+#include "worker/mailbox.h"
 
 #include <iterator>
 #include <utility>

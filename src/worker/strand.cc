@@ -1,4 +1,4 @@
-#include "edge/strand.h"
+#include "worker/strand.h"
 
 #include <algorithm>
 

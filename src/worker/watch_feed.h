@@ -15,7 +15,7 @@
 
 #include "absl/container/btree_map.h"
 #include "coord/backend.h"
-#include "edge/crossing.h"
+#include "worker/crossing.h"
 
 namespace quorate::edge {
 

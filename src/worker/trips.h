@@ -12,7 +12,7 @@
 #include <optional>
 #include <utility>
 
-#include "edge/crossing.h"
+#include "worker/crossing.h"
 
 namespace quorate::edge {
 

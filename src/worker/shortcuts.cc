@@ -1,4 +1,4 @@
-#include "edge/shortcuts.h"
+#include "worker/shortcuts.h"
 
 #include <algorithm>
 #include <memory>

@@ -1,4 +1,4 @@
-#include "edge/edge_backend.h"
+#include "worker/edge_backend.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "edge/downloads.h"
+#include "worker/downloads.h"
 
 #include <functional>
 #include <utility>

@@ -14,8 +14,8 @@
 #include <unordered_set>
 #include <vector>
 
-#include "edge/trips.h"
-#include "edge/watch_feed.h"
+#include "worker/trips.h"
+#include "worker/watch_feed.h"
 
 namespace quorate::edge {
 

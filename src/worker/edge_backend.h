@@ -15,11 +15,11 @@
 #include <vector>
 
 #include "coord/backend.h"
-#include "edge/crossing.h"
-#include "edge/downloads.h"
-#include "edge/shortcuts.h"
-#include "edge/trips.h"
-#include "edge/watches.h"
+#include "worker/crossing.h"
+#include "worker/downloads.h"
+#include "worker/shortcuts.h"
+#include "worker/trips.h"
+#include "worker/watches.h"
 
 namespace quorate::edge {
 

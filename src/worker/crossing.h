@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <utility>
 
-#include "edge/home.h"
-#include "edge/mailbox.h"
-#include "edge/window.h"
+#include "worker/home.h"
+#include "worker/mailbox.h"
+#include "worker/window.h"
 
 namespace quorate::edge {
 

@@ -1,4 +1,4 @@
-#include "edge/watches.h"
+#include "worker/watches.h"
 
 #include <algorithm>
 #include <utility>

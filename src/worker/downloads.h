@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "coord/backend.h"
-#include "edge/crossing.h"
+#include "worker/crossing.h"
 
 namespace quorate::edge {
 

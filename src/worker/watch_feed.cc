@@ -1,4 +1,4 @@
-#include "edge/watch_feed.h"
+#include "worker/watch_feed.h"
 
 #include <algorithm>
 #include <utility>
