@@ -44,7 +44,7 @@ struct HostOptions {
   replica::SnapshotSenderOptions sender;
   replica::SnapshotReceiverOptions receiver;
 
-  // It has no member table, and its feature level is not its own to choose: fleet/steering.h.
+  // It has no member table, and its feature level is not its own to choose: spaces/replicas/steering.h.
   bool of_a_space() const { return group.group != GroupId(1); }
 };
 

@@ -3,10 +3,10 @@
 #include <optional>
 #include <variant>
 
-#include "fleet/router.h"
 #include "replica/peer_message.h"
 #include "replica/snapshot_message.h"
 #include "sim/describe_parts.h"
+#include "spaces/replicas/router.h"
 
 namespace quorate::sim {
 namespace {

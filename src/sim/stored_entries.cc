@@ -5,8 +5,8 @@
 #include <utility>
 #include <variant>
 
-#include "fleet/copy_spec.h"
 #include "sim/fleet/space_monitors.h"
+#include "spaces/replicas/copy_spec.h"
 
 namespace quorate::sim {
 namespace {

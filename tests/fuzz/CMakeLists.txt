@@ -66,7 +66,7 @@ target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash
 
 # For the targets that reach into server/, cli/ and the spaces.
 set(rest_units "")
-fuzz_rest_of(spaces worker fleet fleet/*)
+fuzz_rest_of(spaces worker spaces spaces/*)
 set(parsers
     cli/zookeeper/formats.cc cli/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc

@@ -17,12 +17,12 @@
 #include "cli/table.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
-#include "fleet/nursery.h"
 #include "server/restore/part.h"
 #include "server/restore/recover.h"
 #include "server/restore/restore_etcd.h"
 #include "server/restore/restore_spaces.h"
 #include "server/spaces/messages.h"
+#include "spaces/manager/nursery.h"
 
 namespace quorate::cli::space {
 namespace {

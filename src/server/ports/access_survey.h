@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "fleet/fleet.h"
 #include "host/group_host.h"
 #include "server/config/config.h"
 #include "server/health/access.h"
+#include "spaces/manager/fleet.h"
 
 namespace quorate::server {
 

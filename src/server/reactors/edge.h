@@ -1,6 +1,6 @@
 // Edge: a thread that serves some of the client port's connections: sockets, TLS, HTTP, gRPC and a frontend of its own,
 // over an edge::EdgeBackend. What plain HTTP asks about the member (/health, /metrics, /version) home answers.
-// Busy spaces are lent to it (fleet/remote/lender.h).
+// Busy spaces are lent to it (spaces/offload/lender.h).
 //
 // Made by Reactors. Thread rule: its methods are called on home's thread, which touches nothing else of it between
 // Start and Stop.

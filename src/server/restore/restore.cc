@@ -15,7 +15,6 @@
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
-#include "fleet/copy_spec.h"
 #include "host/snapshot_check.h"
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_file.h"
@@ -30,6 +29,7 @@
 #include "server/restore/restore_rows.h"
 #include "server/restore/restore_source.h"
 #include "server/restore/restore_spaces.h"
+#include "spaces/replicas/copy_spec.h"
 #include "wal/archive.h"
 
 namespace quorate::server {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "coord/space/rows.h"
-#include "fleet/placement.h"
+#include "spaces/placement/placement.h"
 
 namespace quorate::server {
 namespace {

@@ -9,7 +9,7 @@
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "coord/space/rows.h"
-#include "fleet/admin.h"
+#include "spaces/placement/admin.h"
 
 namespace quorate::server {
 namespace {

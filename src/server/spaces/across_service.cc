@@ -5,14 +5,14 @@
 
 #include "coord/space/texts.h"
 #include "coord/txn/messages.h"
-#include "fleet/fleet.h"
-#include "fleet/txn/transactions.h"
 #include "frontend/etcd/services.h"
 #include "frontend/etcd/transactions/across_calls.h"
 #include "server/metrics/exposition.h"
 #include "server/spaces/across_messages.h"
 #include "server/spaces/across_weights.h"
 #include "server/spaces/messages.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/txn/transactions.h"
 #include "txn/sql/names.h"
 
 namespace quorate::server::spaces {

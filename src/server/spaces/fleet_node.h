@@ -3,15 +3,15 @@
 // Made by Node once group 1 runs. Thread rule: the home thread.
 #pragma once
 
-#include "fleet/fleet.h"
-#include "fleet/remote/backends.h"
-#include "fleet/txn/transactions.h"
 #include "server/config/config.h"
 #include "server/spaces/backup/backups.h"
 #include "server/spaces/integrity.h"
 #include "server/spaces/ledger_scanner.h"
 #include "server/spaces/overview.h"
 #include "server/spaces/service.h"
+#include "spaces/backends.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/txn/transactions.h"
 
 namespace quorate::server::spaces {
 

@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
-#include "fleet/auditor.h"
-#include "fleet/fleet.h"
 #include "server/directory/keyspace.h"
 #include "server/health/vitals.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/replicas/auditor.h"
 
 namespace quorate::server::spaces {
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "fleet/fleet.h"
+#include "spaces/manager/fleet.h"
 
 namespace quorate::server::spaces {
 

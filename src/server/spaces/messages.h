@@ -3,9 +3,9 @@
 
 #include "base/result.h"
 #include "coord/space/table.h"
-#include "fleet/placement.h"
-#include "fleet/report.h"
 #include "quorate/spaces.pb.h"
+#include "spaces/placement/placement.h"
+#include "spaces/replicas/report.h"
 
 namespace quorate::server::spaces {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <functional>
 
-#include "fleet/fleet.h"
 #include "server/metrics/exposition.h"
 #include "server/spaces/messages.h"
+#include "spaces/manager/fleet.h"
 
 namespace quorate::server::spaces {
 namespace {

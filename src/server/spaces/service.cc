@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "coord/space/texts.h"
-#include "fleet/balance.h"
 #include "server/spaces/messages.h"
 #include "server/spaces/own_ports.h"
+#include "spaces/placement/balance.h"
 
 namespace quorate::server::spaces {
 namespace {

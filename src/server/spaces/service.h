@@ -6,8 +6,8 @@
 #include <functional>
 #include <string>
 
-#include "fleet/fleet.h"
 #include "server/config/config.h"
+#include "spaces/manager/fleet.h"
 
 namespace quorate::v1 {
 class DeleteSpaceRequest;

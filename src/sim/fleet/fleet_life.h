@@ -7,11 +7,11 @@
 #include <map>
 #include <memory>
 
-#include "fleet/fleet.h"
-#include "fleet/remote/backends.h"
-#include "fleet/txn/transactions.h"
 #include "sim/fleet/lagging_reactor.h"
 #include "sim/member.h"
+#include "spaces/backends.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/txn/transactions.h"
 #include "store/engine_memory/memory_store.h"
 
 namespace quorate::sim {

@@ -4,8 +4,8 @@
 
 #include "consensus/quorum/quorum.h"
 #include "coord/space/table.h"
-#include "fleet/copy_links.h"
 #include "replica/peer_message.h"
+#include "spaces/replicas/copy_links.h"
 
 namespace quorate::sim {
 

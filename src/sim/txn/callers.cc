@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "fleet/txn/records.h"
 #include "sim/fleet/fleet_life.h"
 #include "sim/fleet/space_monitors.h"
+#include "spaces/txn/records.h"
 #include "txn/sql/names.h"
 
 namespace quorate::sim::across {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "fleet/txn/transactions.h"
 #include "sim/cluster.h"
+#include "spaces/txn/transactions.h"
 
 namespace quorate::sim::across {
 

@@ -6,11 +6,11 @@
 #include <utility>
 #include <vector>
 
-#include "fleet/nursery.h"
 #include "server/spaces/backup/deleted_spaces.h"
 #include "server/spaces/backup/pins.h"
 #include "server/spaces/backup/relay.h"
 #include "server/spaces/messages.h"
+#include "spaces/manager/nursery.h"
 
 namespace quorate::server::spaces {
 namespace {

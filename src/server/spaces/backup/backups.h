@@ -6,9 +6,9 @@
 #include <functional>
 #include <memory>
 
-#include "fleet/fleet.h"
-#include "fleet/txn/transactions.h"
 #include "server/spaces/service.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/txn/transactions.h"
 
 namespace quorate::server::spaces {
 

@@ -8,9 +8,9 @@
 #include <map>
 #include <memory>
 
-#include "fleet/fleet.h"
 #include "quorate/backups.pb.h"
 #include "server/spaces/backup/part_stream.h"
+#include "spaces/manager/fleet.h"
 
 namespace quorate::server::spaces {
 

@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-#include "fleet/site.h"
+#include "spaces/replicas/site.h"
 
 namespace quorate::server::spaces {
 

@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "fleet/remote/backends.h"
 #include "net/listener.h"
 #include "server/config/config.h"
 #include "server/spaces/doors/lobby.h"
+#include "spaces/backends.h"
 
 namespace quorate::server::spaces {
 

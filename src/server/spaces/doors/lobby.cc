@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "fleet/site.h"
+#include "spaces/replicas/site.h"
 
 namespace quorate::server::spaces {
 namespace {

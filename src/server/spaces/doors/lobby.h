@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "fleet/remote/backends.h"
+#include "spaces/backends.h"
 
 namespace quorate::fleet {
 struct Site;

@@ -1,11 +1,11 @@
 #include "server/spaces/doors/relay.h"
 
-#include "fleet/remote/wire.h"
+#include "spaces/forwarding/wire.h"
 
 namespace quorate::server::spaces {
 namespace {
 
-// A message is this, an id, and what is named here (fleet/remote/wire.h).
+// A message is this, an id, and what is named here (spaces/forwarding/wire.h).
 enum class Relayed : std::uint8_t {
   kOpen = 1,      // SpacePort::Wire, the client's address, its certificate's subject
   kOfPipe = 2,    // Pipe::Word, data

@@ -12,12 +12,12 @@
 #include <string>
 #include <utility>
 
-#include "fleet/remote/lanes.h"
 #include "net/ip_address.h"
 #include "server/spaces/doors/lobby.h"
 #include "server/spaces/doors/residents.h"
 #include "server/spaces/doors/signs.h"
 #include "server/spaces/doors/splice.h"
+#include "spaces/forwarding/lanes.h"
 
 namespace quorate::server::spaces {
 

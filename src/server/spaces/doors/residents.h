@@ -10,11 +10,11 @@
 #include <memory>
 #include <string>
 
-#include "fleet/fleet.h"
-#include "fleet/remote/backends.h"
 #include "net/stream.h"
 #include "server/consul/port.h"
 #include "server/zookeeper/port.h"
+#include "spaces/backends.h"
+#include "spaces/manager/fleet.h"
 
 namespace quorate::server::spaces {
 

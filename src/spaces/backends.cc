@@ -1,0 +1,204 @@
+#include "spaces/backends.h"
+
+#include <map>
+#include <utility>
+
+#include "base/bug.h"
+#include "coord/space/texts.h"
+#include "spaces/forwarding/kept_backend.h"
+#include "spaces/forwarding/space_backend.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/offload/lender.h"
+
+namespace quorate::fleet {
+namespace {
+
+// After a start, names are resolved only from a current table for this long. Then a node that has no leader falls back
+// to its own table, so that serializable reads work without a quorum.
+constexpr std::uint64_t kCurrentTableWaitNs = 2'000'000'000;
+
+}  // namespace
+
+class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObserver {
+ public:
+  explicit Parts(Fleet& fleet) : commons{fleet.site(), fleet.copies(), *this} {
+    commons.copies.Observe(this);
+    commons.site.router.BeforeChange([this] { lender.RecallAll(); });
+  }
+  ~Parts() override {
+    lender.RecallAll();
+    commons.site.router.BeforeChange([] {});
+    for (auto& [group, space] : spaces) space.calls().Forget();  // what waits may hold a watch or a download
+    commons.copies.StopObserving(this);
+    if (timer_ != 0) commons.site.node.executor.Cancel(timer_);
+  }
+
+  remote::SpaceBackend* Find(GroupId group) {
+    const auto found = spaces.find(group);
+    return found == spaces.end() ? nullptr : &found->second;
+  }
+
+  remote::SpaceBackend* FindAtHome(GroupId group) {
+    remote::SpaceBackend* space = Find(group);
+    return space == nullptr || space->strand().lent() ? nullptr : space;
+  }
+
+  remote::SpaceBackend& Open(GroupId group) {
+    const auto [space, fresh] = spaces.try_emplace(group, commons, group);
+    if (fresh) space->second.route().Look();
+    TickLater();
+    return space->second;
+  }
+
+  remote::Commons commons;
+  std::map<GroupId, remote::SpaceBackend> spaces;  // that are in use
+  const std::uint64_t started_ns = commons.site.now_ns();
+  remote::Lender lender{commons, std::bind_front(&Parts::Open, this)};
+
+ private:
+  void TickLater() {
+    if (timer_ != 0 || (spaces.empty() && lender.idle())) return;
+    timer_ = commons.site.node.executor.After(remote::kTickNs, [this] {
+      for (auto at = spaces.begin(); at != spaces.end();) {
+        const bool used = at->second.strand().lent() || TickAtHome(at->second);
+        if (!used) at->second.route().Leave();
+        at = used ? std::next(at) : spaces.erase(at);
+      }
+      lender.Tick();
+      timer_ = 0;
+      TickLater();
+    });
+  }
+
+  bool TickAtHome(remote::SpaceBackend& space) {
+    if (space.Dozes()) return true;
+    if (Copy* copy = space.desk().copy()) lender.Notice(*copy);
+    return space.Tick();
+  }
+
+  void OnMessage(ReplicaId node, GroupId group, const Bytes& message) override {
+    using remote::Say;
+    Say say = Say::kEnter;
+    std::uint64_t id = remote::kNoId;
+    if (!remote::Wire(message).Get(&say, &id)) return;
+    if (say == Say::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
+      for (auto& [any, space] : spaces) space.OnMessage(space.route().node(), message);
+    } else if (spaces.contains(group) || commons.copies.Find(group) != nullptr) {
+      Open(group).courier().Deliver(node, message);
+    } else if (say == Say::kView) {
+      commons.lanes.Send(node, group, remote::Encode(Say::kLeave, remote::kNoId));
+    } else if (say == Say::kEnter || (say >= Say::kPropose && say < Say::kView)) {
+      commons.lanes.Send(node, group, remote::Encode(Say::kNotHere, id));
+    }
+  }
+  void OnLost(ReplicaId node) override {
+    for (auto& [group, space] : spaces) space.desk().OnLost(node);
+    OnSilent(node);
+  }
+  void OnSilent(ReplicaId node) override {
+    for (auto& [group, space] : spaces) space.OnSilent(node);
+  }
+  void OnDrained(GroupId group) override {
+    if (remote::SpaceBackend* space = FindAtHome(group)) space->desk().OnDrained();
+  }
+
+  void OnTableChanged() override {
+    for (auto& [group, space] : spaces) {
+      if (!space.strand().lent()) space.route().OnTableChanged();  // else it was recalled, had its row changed
+    }
+  }
+  void OnCopyBegun(Copy& copy) override {
+    remote::SpaceBackend* space = Find(copy.spec().group);
+    if (space == nullptr || space->desk().copy() == &copy) return;  // another observer has asked for it just now
+    space->desk().SetCopy(&copy);
+    space->route().Look();
+  }
+  void OnApplied(Copy& copy) override {
+    if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnApplied();
+    lender.Notice(copy);
+    TickLater();
+  }
+  void OnWithdrawn(Copy& copy) override { OnCopyEnds(copy); }
+  void OnCopyEnds(Copy& copy) override {
+    if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnCopyEnds();
+  }
+
+  env::TimerId timer_ = 0;
+};
+
+Backends::Backends(Fleet& fleet) : parts_(std::make_unique<Parts>(fleet)) {}
+
+Backends::~Backends() = default;
+
+void Backends::Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) {
+  if (name == coord::kDefaultSpace) return done(coord::kFleetGroup);
+  Site& site = parts_->commons.site;
+  const auto look = [&site, name]() -> Result<GroupId> {
+    const coord::Space* row = site.table().Named(name);
+    if (row == nullptr) return coord::errors::NoSuchSpace(name);
+    if (row->phase > coord::Space::Phase::kServing) return coord::errors::SpaceDeleted();
+    return row->group;
+  };
+  // The name may have been given to a new space while this node was away.
+  const auto usable = [&copies = parts_->commons.copies](const Result<GroupId>& group) {
+    const Copy* copy = group.ok() ? copies.Find(*group) : nullptr;
+    return group.ok() && (copy == nullptr || copy->withdrawal() != Copy::Withdrawal::kDeleted);
+  };
+  coord::RequestContext context;
+  if (const Result<GroupId> known = look(); usable(known)) {
+    context.deadline_ns = parts_->started_ns + kCurrentTableWaitNs;
+    if (site.TableIsOfThisLife() || site.now_ns() >= context.deadline_ns) return done(known);
+  }
+  site.first_group.backend().ReadBarrier(context, [look, usable, done = std::move(done),
+                                                   alive = std::weak_ptr(parts_->commons.alive)](const Status& passed) {
+    if (alive.expired()) return;
+    const Result<GroupId> group = look();
+    done(passed.ok() || usable(group) ? group : coord::errors::NoLeader());
+  });
+}
+
+std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {
+  if (group == coord::kFleetGroup) return {std::shared_ptr<void>(), &parts_->commons.site.first_group.backend()};
+  remote::SpaceBackend& space = parts_->Open(group);
+  if (!space.strand().movable()) return space.Hold();
+  return std::make_shared<remote::KeptBackend>(space.strand(), space.Hold());
+}
+
+Backends::Way Backends::Reach(GroupId group) {
+  remote::SpaceBackend& space = parts_->Open(group);
+  return {space.Hold(), space, space.strand().movable() ? &space.home() : nullptr};
+}
+
+void Backends::LendTo(std::vector<env::Executor*> reactors) {
+  parts_->lender.UseReactors(std::move(reactors));
+}
+
+LendingCounts Backends::lending() const {
+  return parts_->lender.counts();
+}
+
+ReplicaId Backends::ServedBy(GroupId group) const {
+  remote::SpaceBackend* space = parts_->Find(group);
+  if (space == nullptr) return {};
+  return space->strand().lent() ? parts_->commons.site.self : space->route().node();
+}
+
+void Backends::OnViews(std::function<void(GroupId)> changed) {
+  parts_->commons.on_view = std::move(changed);
+}
+
+void Backends::NameAddressesBy(Addresses addresses) {
+  parts_->commons.addresses = std::move(addresses);
+}
+
+Accounts Backends::accounts() const {
+  const remote::Commons& commons = parts_->commons;
+  std::uint64_t at_desks = 0;
+  for (auto& [group, space] : parts_->spaces) at_desks += space.strand().lent() ? 0 : space.desk().held();
+  return {{"bytes asked of spaces", commons.asked.used},
+          {"bytes proposed to spaces", commons.proposed.used},
+          {"watches and waits in spaces", commons.watches.used},
+          {"held for other nodes", at_desks}};
+}
+
+}  // namespace quorate::fleet

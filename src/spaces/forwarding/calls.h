@@ -1,0 +1,66 @@
+// Calls: what a space's backend has passed on to a desk, or will when it has a route, until the answer comes.
+//
+// Owned by SpaceBackend. Thread rule: the space's strand; nobody is told from inside Add.
+// Invariant: what has an effect is sent again only after "not here". When its node is lost it may have happened; when
+// it never had a route it certainly has not.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+
+#include "spaces/forwarding/route.h"
+
+namespace quorate::fleet::remote {
+
+class Calls {
+ public:
+  // With an ok status, `in` has what was asked for.
+  using Told = std::function<void(const Status& status, Wire& in, ReplicaId from)>;
+  struct Call {
+    Say say = Say::kBarrier;
+    coord::RequestContext context;
+    std::string body;
+    Told told;
+    bool waits = false;   // for a ticket: however long that takes
+    ReplicaId only = {};  // whatever the route is
+  };
+
+  Calls(Courier& courier, Route& route, Share& asked, Share& watches)
+      : courier_(courier), route_(route), asked_(asked), watches_(watches) {}
+
+  std::uint64_t Add(Call call);
+  // Tells `why`, and returns the node that has the call, if one does.
+  ReplicaId End(std::uint64_t id, const Status& why);
+  void OnMessage(ReplicaId from, Say say, std::uint64_t id, Wire& in);
+  void OnRoute();
+  void OnLost(ReplicaId node);
+  void Tick();
+  void Forget();  // all, and nobody is told
+  bool empty() const { return open_.empty(); }
+
+ private:
+  struct Open : Call {
+    std::uint64_t due_ns = 0;
+    ReplicaId at = {};  // 0: it waits for a route
+    bool has_effect() const { return say == Say::kPropose || say == Say::kMoveLeader || say == Say::kPiece; }
+    std::uint64_t weight() const { return waits ? 1 : kRequestBytes + body.size(); }
+  };
+
+  Share& ShareOf(const Open& call) const { return call.waits ? watches_ : asked_; }
+  std::uint64_t DefaultDue() const;
+  void Send(std::uint64_t id, Open& call);
+  ReplicaId Finish(std::uint64_t id, const Status& status, Wire& in);
+  std::vector<std::uint64_t> Select(const std::function<bool(Open&)>& which);
+
+  Courier& courier_;
+  Commons& commons_ = courier_.commons();
+  Route& route_;
+  Share& asked_;
+  Share& watches_;
+  std::map<std::uint64_t, Open> open_;
+  std::uint64_t next_due_ns_ = UINT64_MAX;  // none is due before
+};
+
+}  // namespace quorate::fleet::remote

@@ -1,0 +1,47 @@
+// Commons: what the backends and desks of all spaces have of their node, and the bounds that they share (share.h).
+//
+// Owned by Backends. Thread rule: the home thread; pools and ids are for all.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/accounts.h"
+#include "coord/space/types.h"
+#include "coord/spaces.h"
+#include "spaces/forwarding/lanes.h"
+#include "spaces/replicas/copies.h"
+#include "spaces/replicas/share.h"
+
+namespace quorate::fleet::remote {
+
+class Desk;
+
+inline constexpr std::uint64_t kTickNs = 100'000'000;
+inline constexpr std::uint64_t kRequestBytes = 2048;  // what one weighs besides its own: so their number is bounded too
+
+struct Commons {
+  Site& site;
+  Copies& copies;
+  Lanes::Receiver& receiver;
+  Lanes lanes{site.router, Channel::kRemote, site.node.executor, receiver};
+
+  Pool asked{.size = 256 << 20, .least = 8 * kRequestBytes};  // by this node's clients; more is refused
+  // With this node's copies, which may all send it over one link; more waits, at the desks in `hungry`.
+  Pool proposed{.size = 32 << 20, .least = 2 * kRequestBytes};
+  Pool watches{.size = 1 << 20, .least = 16};  // and waits for tickets
+  std::list<std::shared_ptr<Desk*>> hungry = {};
+  bool feeds = false;
+
+  std::atomic<std::uint64_t> last_id = 0;
+  std::function<void(GroupId)> on_view = nullptr;
+  std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)> addresses = nullptr;
+  std::shared_ptr<const bool> alive = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet::remote

@@ -1,0 +1,318 @@
+#include "spaces/forwarding/desk.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "coord/errors.h"
+#include "worker/shortcuts.h"
+
+namespace quorate::fleet::remote {
+namespace {
+
+constexpr std::uint64_t kLongestCallNs = 3'600'000'000'000;
+constexpr std::uint64_t kFits = 0;  // in the place of the size of an answer that was not made
+
+}  // namespace
+
+Status Unreadable() {
+  return Status::Internal("quorate: two nodes do not understand each other");
+}
+
+Status SnapshotBrokeOff() {
+  return Status::Unavailable("quorate: the copy that this snapshot was read from is gone: begin again");
+}
+
+void Desk::Call::Tell(std::string message) const {
+  Desk* const at = *desk;
+  if (at != nullptr && at->courier_.LinkOf(node) == link) at->courier_.FromDesk(node, std::move(message));
+}
+
+void Desk::Call::Answer(const Status& status, const std::string& body) const {
+  if (*desk != nullptr) Tell(Encode(Say::kAnswer, id, (*desk)->view(), status) + body);
+}
+
+void Desk::Call::Answer(const Result<coord::Answer>& read) const {
+  read.ok() ? Answer(Status(), Encode(kFits, *read)) : Answer(read.status());
+}
+
+// ---- guests
+
+void Desk::OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in) {
+  if (say >= Say::kPropose) {
+    Call call{self_, node, courier_.LinkOf(node), id};
+    std::uint64_t left_ns = 0;
+    if (in.Get(&call.seen, &left_ns, &call.context)) {
+      call.context.deadline_ns = commons_.site.now_ns() + std::min(left_ns, kLongestCallNs);
+      OnCall(call, say, in);
+    }
+    if (!in.ok()) call.Answer(Unreadable());
+    return;
+  }
+  if (say == Say::kEnter) {
+    if (!serves()) return courier_.FromDesk(node, Encode(Say::kNotHere, kNoId));
+    guests_.try_emplace(node, courier_, *copy_, node);
+    return Show(view());
+  }
+  if (say == Say::kDrop) downloads_.erase({node, id});
+  const auto guest = guests_.find(node);
+  if (guest == guests_.end()) return;  // and was told so
+  if (say == Say::kWatch) guest->second.Watch(id, in);
+  if (say == Say::kTaken) guest->second.OnTaken(id, in);
+  if (say == Say::kDrop) guest->second.Drop(id);
+  if (say == Say::kLeave) guests_.erase(guest);
+}
+
+void Desk::OnLost(ReplicaId node) {
+  guests_.erase(node);
+  std::erase_if(downloads_, [node](const auto& download) { return download.first.first == node; });
+}
+
+void Desk::OnDrained() {
+  for (auto& [node, guest] : guests_) guest.OnDrained();
+}
+
+void Desk::Mark() {
+  for (auto& [node, guest] : guests_) guest.Mark();
+}
+
+void Desk::Dismiss() {
+  Mark();
+  for (const auto& [node, guest] : guests_) courier_.FromDesk(node, Encode(Say::kNotHere, kNoId));
+  guests_.clear();
+  for (const Proposal& proposal : std::exchange(waiting_, {})) proposal.call.NotHere();
+}
+
+void Desk::SetCopy(Copy* copy) {
+  Dismiss();
+  for (const auto& [name, download] : downloads_) {
+    if (download.reading) download.reading->Answer(SnapshotBrokeOff());
+  }
+  downloads_.clear();
+  shown_ = view();
+  copy_ = copy;
+}
+
+coord::ClusterView Desk::view() const {
+  if (copy_ == nullptr) return shown_;
+  coord::ClusterView now = copy_->view();
+  now.applied = std::max(now.applied, copy_->host().machine().applied());
+  return now;
+}
+
+void Desk::Show(const coord::ClusterView& now) {
+  shown_ = now;
+  for (const auto& [node, guest] : guests_) {
+    if (node != commons_.site.self) courier_.FromDesk(node, Encode(Say::kView, kNoId, now));
+  }
+}
+
+void Desk::OnApplied() {
+  if (!HasOthers()) return;
+  const coord::ClusterView now = view();
+  if (now.auth_enabled != shown_.auth_enabled || now.leader != shown_.leader) Show(now);
+}
+
+void Desk::Tick() {
+  if (!serves()) return Dismiss();
+  const std::uint64_t now_ns = commons_.site.now_ns();
+  std::erase_if(waiting_, [now_ns](const Proposal& proposal) {
+    const bool late = now_ns >= proposal.call.context.deadline_ns;
+    if (late) proposal.call.Answer(coord::errors::TooManyRequests());
+    return late;
+  });
+  if (hungry_ && !courier_.strand().lent()) FeedSoon();  // spaces that are lent do not say when they have made room
+  if (!HasOthers()) return;
+  OnDrained();  // a busy lane may have room without ever being empty
+  const coord::ClusterView now = view();
+  if (now.leader != shown_.leader || now.applied != shown_.applied) Show(now);
+}
+
+bool Desk::idle() const {
+  return self_.use_count() == 1 && !HasOthers() && downloads_.empty();
+}
+
+std::size_t Desk::held() const {
+  std::size_t all = downloads_.size() + waiting_.size();
+  for (const auto& [node, guest] : guests_) all += guest.held();
+  return all;
+}
+
+// ---- calls
+
+void Desk::OnCall(const Call& call, Say say, Wire& in) {
+  if (say == Say::kPiece) return NextPiece(call, in);
+  if (!serves() || !guests_.contains(call.node)) return call.NotHere();
+  if (!courier_.HasRoom(call.node)) return call.Answer(coord::errors::TooManyRequests());
+  const auto answer = [call](const Status& status) { call.Answer(status); };
+  switch (say) {
+    case Say::kPropose:
+      return Propose(call, in);
+    case Say::kRead:
+      return Read(call, in);
+    case Say::kBarrier:
+      return CatchUp(call, true, Then(call, [answer] { answer({}); }));
+    case Say::kAdmit:
+      if (auto right = coord::Right::kAdmin; in.Get(&right)) {
+        CatchUp(call, false, Then(call, [=, this] { backend().Admit(call.context, right, answer); }));
+      }
+      return;
+    case Say::kMoveLeader:
+      if (!copy_->leads()) return answer(coord::errors::NotLeader());
+      if (ReplicaId to; in.Get(&to)) {
+        to == commons_.site.self ? answer({}) : copy_->MoveLeader(to, call.context.deadline_ns, answer);
+      }
+      return;
+    case Say::kProgress:
+      if (std::vector<std::uint64_t> ids; in.Get(&ids)) call.Answer({}, Encode(guests_.at(call.node).Progress(ids)));
+      return;
+    default:
+      in.Require(false);
+  }
+}
+
+Done Desk::Then(const Call& call, std::function<void()> then) {
+  return [this, call, then = std::move(then)](const Status& status) {
+    if (*call.desk == nullptr) return;
+    if (!serves()) return call.NotHere();
+    status.ok() ? then() : call.Answer(status);
+  };
+}
+
+// What the asker has seen was decided, so a barrier brings the copy at least so far.
+void Desk::CatchUp(const Call& call, bool barrier, Done done) {
+  if (!barrier && view().applied >= call.seen) return done({});
+  backend().ReadBarrier(call.context, std::move(done));
+}
+
+void Desk::Read(const Call& call, Wire& in) {
+  bool barrier = false, if_small = false;
+  coord::Query query;
+  in(barrier, if_small, query);
+  in.Require(!if_small || std::holds_alternative<coord::RangeQuery>(query) ||
+             std::holds_alternative<coord::TxnQuery>(query));
+  if (!in.ok()) return;
+  if (auto* wait = std::get_if<coord::AwaitTicket>(&query)) return Await(call, std::move(*wait));
+  CatchUp(call, barrier, Then(call, [this, call, if_small, query = std::move(query)]() mutable {
+            const std::uint64_t bytes = if_small ? edge::Scale(query).Weigh(backend(), call.context) : 0;
+            if (bytes > edge::kSmallAnswerBytes) return call.Answer({}, Encode(bytes));
+            if (!std::holds_alternative<coord::LeaseQuery>(query)) return ReadNow(call, std::move(query));
+            copy_->WithFreshClock(Then(call, [this, call, query] { ReadNow(call, query); }));
+          }));
+}
+
+void Desk::ReadNow(const Call& call, coord::Query query) {
+  const std::int64_t quota_bytes = copy_->quota_bytes();
+  copy_->NoteRead();
+  backend().Read(call.context, std::move(query), [call, quota_bytes](Result<coord::Answer> read) {
+    if (auto* status = read.ok() ? std::get_if<coord::StatusInfo>(&read->body) : nullptr) {
+      status->quota_bytes = quota_bytes;
+    }
+    call.Answer(read);
+  });
+}
+
+// A copy that is behind would take a ticket of which it has not heard for one that has ended.
+void Desk::Await(const Call& call, coord::AwaitTicket query) {
+  if (!guests_.at(call.node).Expect(call.id, query.ticket)) return;
+  CatchUp(call, false, [this, call, query = std::move(query)](const Status& passed) {
+    if (*call.desk == nullptr || courier_.LinkOf(call.node) != call.link || !guests_.contains(call.node)) return;
+    if (!passed.ok()) return call.NotHere();
+    guests_.at(call.node).Await(call.id, call.context, query, [call](const auto& news) { call.Answer(news); });
+  });
+}
+
+void Desk::NextPiece(const Call& call, Wire& in) {
+  std::pair<ReplicaId, std::uint64_t> name(call.node, 0);
+  std::optional<coord::SnapshotFormat> format;
+  in(name.second, format);
+  in.Require(!format || format == coord::SnapshotFormat::kOurs || format == coord::SnapshotFormat::kEtcd);
+  if (!in.ok()) return;
+  if (format && !downloads_.contains(name)) {
+    if (!serves() || view().applied < call.seen) return call.NotHere();
+    Result<std::unique_ptr<coord::SnapshotDownload>> opened = backend().OpenSnapshot(*format);
+    if (!opened.ok()) return call.Answer(opened.status());
+    downloads_[name].file = *std::move(opened);
+  }
+  const auto found = downloads_.find(name);
+  if (found == downloads_.end() || found->second.reading) return call.Answer(SnapshotBrokeOff());
+  Download& download = found->second;
+  download.reading = call;
+  download.file->Next([&download](const Result<coord::SnapshotDownload::Piece>& piece) {
+    if (!piece.ok()) return download.reading->Answer(piece.status());
+    download.reading->Answer({}, Encode(download.file->size_estimate_bytes(), piece->bytes, piece->last));
+    if (!piece->last) download.reading.reset();  // behind the last there is none to ask for
+  });
+}
+
+// ---- proposals
+
+void Desk::Propose(const Call& call, Wire& in) {
+  Proposal proposal{call, {}, kRequestBytes + in.in()->rest().size()};
+  bool if_small = false;
+  if (!in.Get(&if_small, &proposal.command)) return;
+  if (if_small) {
+    const Result<std::uint64_t> bytes = edge::Weigh(backend(), call.context, proposal.command.body);
+    if (!bytes.ok()) return call.Answer(bytes.status());
+    if (*bytes > edge::kSmallAnswerBytes) return call.Answer({}, Encode(*bytes));
+  }
+  waiting_.push_back(std::move(proposal));
+  if (!hungry_) ProposeNext();
+  Hunger();
+}
+
+bool Desk::ProposeNext() {
+  if (waiting_.empty() || !proposed_.Has(waiting_.front().bytes)) return false;
+  Proposal next = std::move(waiting_.front());
+  waiting_.pop_front();
+  proposed_.Take(next.bytes);
+  backend().Propose(next.call.context, std::move(next.command),
+                    [this, call = next.call, bytes = next.bytes](const Result<coord::CommandOutcome>& outcome) {
+                      if (*call.desk == nullptr) return;
+                      EndTurn(bytes);
+                      if (outcome.ok()) return call.Answer({}, Encode(kFits, *outcome));
+                      if (!serves() && !coord::MayHaveHappened(outcome.status())) return call.NotHere();
+                      call.Answer(outcome.status());
+                    });
+  return true;
+}
+
+void Desk::Hunger() {
+  if (waiting_.empty() || std::exchange(hungry_, true)) return;
+  if (!courier_.strand().lent()) return commons_.hungry.push_back(self_);
+  courier_.strand().GoHome([self = self_] {
+    (*self)->commons_.hungry.push_back(self);
+    (*self)->FeedSoon();
+  });
+}
+
+// One proposal each, round and round, until nobody has room.
+void Desk::Feed(Commons& commons) {
+  commons.feeds = false;
+  for (std::size_t in_vain = 0; in_vain < commons.hungry.size();) {
+    Desk& desk = **commons.hungry.front();
+    commons.hungry.pop_front();
+    desk.hungry_ = false;
+    in_vain = desk.ProposeNext() || desk.waiting_.empty() ? 0 : in_vain + 1;
+    desk.Hunger();
+  }
+}
+
+bool Desk::TakeTurn(std::uint64_t bytes) {
+  if (hungry_ || !proposed_.Has(bytes)) return false;
+  proposed_.Take(bytes);
+  return true;
+}
+
+void Desk::EndTurn(std::uint64_t bytes) {
+  proposed_.Give(bytes);
+  if (!courier_.strand().lent()) FeedSoon();
+}
+
+void Desk::FeedSoon() {
+  if (commons_.hungry.empty() || std::exchange(commons_.feeds, true)) return;
+  commons_.site.node.executor.Post([&commons = commons_, alive = std::weak_ptr(commons_.alive)] {
+    if (!alive.expired()) Feed(commons);
+  });
+}
+
+}  // namespace quorate::fleet::remote

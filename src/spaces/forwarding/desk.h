@@ -1,0 +1,104 @@
+// Desk: where one space's copy on this node answers what is passed on to it (wire.h), by other nodes and by this one.
+//
+// Owned by SpaceBackend. Thread rule: the space's strand.
+// Invariants:
+//  1. A call is answered once, and only over the link that it came by. "Not here" means that it had no effect.
+//  2. Nothing is read from a state older than what its asker has seen.
+//  3. Proposals reach the copy in the order in which they came, and within the space's share.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "spaces/forwarding/guest.h"
+
+namespace quorate::fleet::remote {
+
+class Desk {
+ public:
+  explicit Desk(Courier& courier) : courier_(courier), copy_(commons_.copies.Find(courier.group())) {}
+  ~Desk() { *self_ = nullptr; }
+
+  void OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in);
+  void OnLost(ReplicaId node);
+  void OnDrained();
+  void SetCopy(Copy* copy);  // null: it ends
+  void OnApplied();
+  void Tick();
+  void Mark();  // as Guest's
+
+  Copy* copy() const { return copy_; }
+  bool serves() const { return copy_ != nullptr && copy_->serves(); }
+  coord::ClusterView view() const;  // of a copy that has ended, its last
+  bool idle() const;
+  bool hungry() const { return hungry_; }  // proposals wait for room, which is handed out at home
+  std::size_t held() const;
+
+  // For who proposes to the copy without a message. False: it has to wait, here.
+  bool TakeTurn(std::uint64_t bytes);
+  void EndTurn(std::uint64_t bytes);
+
+ private:
+  struct Call {
+    std::shared_ptr<Desk*> desk;
+    ReplicaId node;
+    LinkId link;
+    std::uint64_t id = 0;
+    LogIndex seen = {};
+    coord::RequestContext context = {};
+
+    void Tell(std::string message) const;
+    void Answer(const Status& status, const std::string& body = {}) const;
+    void Answer(const Result<coord::Answer>& read) const;
+    void NotHere() const { Tell(Encode(Say::kNotHere, id)); }
+  };
+  struct Proposal {
+    Call call;
+    coord::Command command;
+    std::uint64_t bytes = 0;
+  };
+
+  void OnCall(const Call& call, Say say, Wire& in);
+  // `then` runs while the copy is there.
+  Done Then(const Call& call, std::function<void()> then);
+  void CatchUp(const Call& call, bool barrier, Done done);
+  void Propose(const Call& call, Wire& in);
+  bool ProposeNext();
+  void Hunger();
+  void FeedSoon();
+  static void Feed(Commons& commons);
+  void Read(const Call& call, Wire& in);
+  void ReadNow(const Call& call, coord::Query query);
+  void Await(const Call& call, coord::AwaitTicket query);
+  void NextPiece(const Call& call, Wire& in);
+  void Show(const coord::ClusterView& now);
+  void Dismiss();
+  bool HasOthers() const { return guests_.size() > guests_.count(commons_.site.self); }
+  coord::Backend& backend() const { return copy_->host().backend(); }
+
+  struct Download {
+    std::unique_ptr<coord::SnapshotDownload> file;
+    std::optional<Call> reading;
+  };
+
+  Courier& courier_;
+  Commons& commons_ = courier_.commons();
+  Copy* copy_;
+  coord::ClusterView shown_;
+  Share proposed_{commons_.proposed};
+  std::list<Proposal> waiting_;
+  bool hungry_ = false;
+  std::map<ReplicaId, Guest> guests_;
+  std::map<std::pair<ReplicaId, std::uint64_t>, Download> downloads_;  // they go on when their node has left
+  const std::shared_ptr<Desk*> self_ = std::make_shared<Desk*>(this);  // held by what is under way
+};
+
+Status Unreadable();
+Status SnapshotBrokeOff();
+
+}  // namespace quorate::fleet::remote

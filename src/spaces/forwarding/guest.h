@@ -1,0 +1,74 @@
+// Guest: what a copy holds for one node that passes its clients on to it: their watches and their waits for tickets.
+//
+// Owned by Desk, and gone before the copy. Thread rule: the space's strand.
+// Invariant: nothing is taken from the hub for a watch that has kWatchWindowBytes under way, nor for any while the lane
+// is full. Those keep their position there.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "spaces/forwarding/courier.h"
+#include "spaces/forwarding/wire.h"
+
+namespace quorate::fleet::remote {
+
+inline constexpr std::uint64_t kWatchWindowBytes = 256 << 10;
+
+struct BegunWatch {
+  Status status;
+  Revision revision = 0;
+  coord::WatchHandle handle = 0;
+};
+// One that names no start begins behind `seen`, also where the copy has not come so far.
+BegunWatch BeginWatch(Copy& copy, const coord::RequestContext& context, coord::WatchRequest request, Revision seen,
+                      coord::WatchSink* sink);
+
+class Guest {
+ public:
+  Guest(Courier& courier, Copy& copy, ReplicaId node) : courier_(courier), copy_(copy), node_(node) {}
+  ~Guest();
+  Guest(const Guest&) = delete;
+  Guest& operator=(const Guest&) = delete;
+
+  void Watch(std::uint64_t id, Wire& in);
+  void OnTaken(std::uint64_t id, Wire& in);
+  void OnDrained();
+  std::optional<Revision> Progress(const std::vector<std::uint64_t>& ids) const;
+  void Mark();  // tells how far the watches are, those without events too
+
+  // A wait is expected first, so that it can be dropped while the copy catches up. `done` is not called then.
+  bool Expect(std::uint64_t id, coord::TicketId ticket);  // false: it is already
+  void Await(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
+             std::function<void(Result<coord::Answer>)> done);
+  void Drop(std::uint64_t id);
+  std::size_t held() const { return feeds_.size() + waits_.size(); }
+
+ private:
+  struct Feed final : coord::WatchSink {
+    explicit Feed(Guest& of) : guest(of) {}
+    void OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) override;
+    void OnCompacted(std::int64_t id, Revision compact_revision) override;
+    bool CanTake() const override;
+
+    Guest& guest;
+    coord::WatchHandle handle = 0;
+    std::uint64_t under_way = 0;
+  };
+
+  void Tell(std::string message) { courier_.FromDesk(node_, std::move(message)); }
+  coord::Machine& machine() const { return copy_.host().machine(); }
+
+  Courier& courier_;
+  Copy& copy_;
+  const ReplicaId node_;
+  std::map<std::uint64_t, Feed> feeds_;
+  std::map<std::uint64_t, coord::StopAwaiting> waits_;
+  bool lane_was_full_ = false;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet::remote

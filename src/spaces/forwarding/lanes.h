@@ -1,0 +1,79 @@
+// Lanes: messages of any size to other nodes, over one channel, with a lane for each space. Lanes take turns, piece by
+// piece, so a large answer of one space holds up no other, nor the consensus that shares the link.
+//
+// Owned by Backends, and by the server's relay. Thread rule: the home thread; nothing is called from inside Send.
+// Invariants:
+//  1. A lane's messages arrive in order and at most once; all of them, unless both ends are told OnLost.
+//  2. At most kWindowBytes and one piece are with a link's transport. What waits here is its senders' to bound.
+#pragma once
+
+#include <cstdint>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "env/executor.h"
+#include "spaces/replicas/router.h"
+#include "spaces/replicas/share.h"
+
+namespace quorate::fleet::remote {
+
+class Lanes final : private ChannelListener {
+ public:
+  static constexpr std::uint64_t kWindowBytes = 2 << 20;
+  static constexpr std::uint64_t kPieceBytes = 64 << 10;
+
+  class Receiver {
+   public:
+    virtual ~Receiver() = default;
+    virtual void OnMessage(ReplicaId node, GroupId lane, const Bytes& message) = 0;
+    virtual void OnLost(ReplicaId node) = 0;  // the link has gone, or is another one
+    virtual void OnSilent(ReplicaId) {}
+    virtual void OnDrained(GroupId) {}
+  };
+
+  Lanes(Router& router, Channel channel, env::Executor& executor, Receiver& receiver);
+  ~Lanes() override;
+
+  void Send(ReplicaId node, GroupId lane, std::string message);  // dropped when there is no link
+  std::uint64_t Waiting(ReplicaId node, GroupId lane) const;     // bytes
+  bool IsCrowded(ReplicaId node, GroupId lane) const {
+    return Waiting(node, lane) >= kWindowBytes || !HasRoom(node, lane);
+  }
+  bool HasRoom(ReplicaId node, GroupId lane) const;  // by its share of what may wait for all
+
+ private:
+  struct Lane {
+    explicit Lane(Pool& pool) : bytes(pool) {}
+    Share bytes;
+    std::list<std::string> messages;
+    std::size_t sent = 0;  // of the first
+  };
+  struct Link {
+    std::map<GroupId, Lane> lanes;  // none is empty
+    GroupId last;                   // whose turn it was
+    std::uint64_t unconfirmed = 0, to_confirm = 0;
+    std::map<GroupId, std::string> arriving;
+  };
+
+  void OnFrame(ReplicaId node, Bytes body) override;
+  void OnLinkUp(ReplicaId node) override { OnLinkDown(node); }
+  void OnLinkDown(ReplicaId node) override;
+  void OnSilent(ReplicaId node) override { receiver_.OnSilent(node); }
+  const Lane* Find(ReplicaId node, GroupId lane) const;
+  void FlushSoon();
+  void Flush(ReplicaId node, Link& link);
+  void AddPiece(Link& link, Writer* frame);
+
+  Router& router_;
+  const Channel channel_;
+  env::Executor& executor_;
+  Receiver& receiver_;
+  Pool pool_{.size = 512 << 20, .least = kPieceBytes};
+  std::map<ReplicaId, Link> links_;
+  bool flushes_ = false;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet::remote

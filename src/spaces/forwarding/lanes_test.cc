@@ -1,0 +1,86 @@
+#include "spaces/forwarding/lanes.h"
+
+#include <gtest/gtest.h>
+
+#include "base/testing/pinned.h"
+#include "env/disk_testing.h"
+
+namespace quorate::fleet::remote {
+namespace {
+
+// A node whose link leads back to itself.
+struct RemoteLanes : testing::Test, env::Transport, env::TransportListener, Lanes::Receiver {
+  static constexpr ReplicaId kPeer{2};
+
+  RemoteLanes() {
+    router.Start(*this);
+    router.OnLinkUp(kPeer, LinkId(1), {});
+  }
+  void Start(env::TransportListener*) override {}
+  void Send(ReplicaId, Bytes frame) override { frames.push_back(std::move(frame)); }
+  void OnLinkUp(ReplicaId, LinkId, Incarnation) override {}
+  void OnLinkDown(ReplicaId, LinkId) override {}
+  void OnLinkRefused(ReplicaId) override {}
+  void OnFrame(ReplicaId, LinkId, Bytes) override {}
+  void OnMessage(ReplicaId, GroupId, const Bytes& message) override { sizes.push_back(message.size()); }
+  void OnLost(ReplicaId) override {}
+
+  std::size_t Carry() {
+    executor.RunDue();
+    std::size_t bytes = 0;
+    for (const Bytes& frame : std::exchange(frames, {})) {
+      bytes += frame.size();
+      router.OnFrame(kPeer, LinkId(1), frame);
+    }
+    return bytes;
+  }
+
+  env::ManualExecutor executor;
+  Router router{*this, 1};
+  Lanes lanes{router, Channel::kRemote, executor, *this};
+  std::vector<Bytes> frames;
+  std::vector<std::size_t> sizes;
+};
+
+TEST_F(RemoteLanes, ATurnsMessagesAreOneFrame) {
+  lanes.Send(kPeer, GroupId(7), "a");
+  lanes.Send(kPeer, GroupId(8), "bc");
+  executor.RunDue();
+  ASSERT_EQ(frames.size(), 1U);
+  EXPECT_EQ(Hex(frames[0]), "630400070101610801026263");
+}
+
+TEST_F(RemoteLanes, ALargeMessageHoldsUpItsOwnLaneOnly) {
+  constexpr std::size_t kLarge = 4 * Lanes::kWindowBytes;
+  lanes.Send(kPeer, GroupId(7), std::string(kLarge, 'x'));
+  lanes.Send(kPeer, GroupId(7), "a");
+  lanes.Send(kPeer, GroupId(8), "bc");
+  while (const std::size_t bytes = Carry()) EXPECT_LE(bytes, Lanes::kWindowBytes + 2 * Lanes::kPieceBytes);
+  EXPECT_EQ(sizes, (std::vector<std::size_t>{2, kLarge, 1}));
+}
+
+TEST_F(RemoteLanes, NothingOfALostLinkReachesTheNext) {
+  lanes.Send(kPeer, GroupId(7), std::string(2 * Lanes::kWindowBytes, 'x'));
+  Carry();
+  router.OnLinkUp(kPeer, LinkId(2), {});
+  lanes.Send(kPeer, GroupId(7), "a");
+  Carry();
+  EXPECT_EQ(sizes, std::vector<std::size_t>{1});
+}
+
+TEST(RemoteShare, FloodsLeaveRoomForTheNext) {
+  Pool pool{.size = 900};
+  Share first(pool), second(pool);
+  while (first.Has(1)) first.Take(1);
+  EXPECT_EQ(first.own(), 450U);
+  for (int answered = 0; answered < 900; ++answered) {
+    first.Give(1);
+    for (Share* share : {&first, &second}) share->Take(share->Has(1) ? 1 : 0);
+  }
+  EXPECT_EQ(first.own(), 300U);
+  EXPECT_EQ(second.own(), 300U);
+  EXPECT_TRUE(Share(pool).Has(1));
+}
+
+}  // namespace
+}  // namespace quorate::fleet::remote

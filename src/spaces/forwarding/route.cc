@@ -1,0 +1,133 @@
+#include "spaces/forwarding/route.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/bug.h"
+
+namespace quorate::fleet::remote {
+namespace {
+
+constexpr std::uint64_t kPatienceTicks = 10;
+
+}  // namespace
+
+LogIndex Route::seen() const {
+  return QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? LogIndex() : seen_;
+}
+
+coord::ClusterView Route::view() const {
+  coord::ClusterView view = here() != nullptr ? desk_.view() : view_;
+  view.cluster = ClusterId(group_.value);
+  view.self = commons_.site.self;
+  view.revision = std::max(view.revision, seen_revision_);
+  // Who cannot know has each call admitted by a copy.
+  view.auth_enabled = view.auth_enabled || !node_ || view.applied < seen_;
+  return view;
+}
+
+void Route::See(ReplicaId from, const coord::ClusterView& view) {
+  seen_ = std::max(seen_, view.applied);
+  seen_revision_ = std::max(seen_revision_, view.revision);
+  if (from == node_) view_ = view;
+}
+
+void Route::OnView(ReplicaId from, const coord::ClusterView& view) {
+  if (from != node_ && from != entering_) return Send(from, Encode(Say::kLeave, kNoId));
+  if (from != node_) Take(from);
+  See(from, view);
+}
+
+ReplicaId Route::Best(const coord::Space* row) const {
+  const Site& site = commons_.site;
+  const auto may = [&](ReplicaId node) {
+    return node && !shunned_.contains(node) && (node == site.self ? desk_.serves() : site.Hears(node));
+  };
+  if (row == nullptr) return may(site.self) ? site.self : ReplicaId();  // the table is behind
+  if (row->phase == coord::Space::Phase::kPlanted) return {};
+  for (const std::vector<ReplicaId>* copies : {&row->wanted, &row->leaving}) {
+    for (const ReplicaId node : {site.self, entering_, view_.leader, node_}) {
+      if (coord::CopyOn(node, *copies) && may(node)) return node;
+    }
+    // Each time from another one on, or the first two would take turns for ever.
+    for (std::size_t i = 0; i < copies->size(); ++i) {
+      const ReplicaId node = site.NodeOf((*copies)[(i + ticks_ / kPatienceTicks) % copies->size()]);
+      if (may(node)) return node;
+    }
+  }
+  return {};
+}
+
+void Route::Look() {
+  if (deleted_) return;
+  if (courier_.strand().lent()) return courier_.strand().GoHome();  // its tick looks there
+  const coord::Space* row = commons_.site.table().Find(group_);
+  table_knows_ = table_knows_ || row != nullptr;
+  if (!table_knows_) AskWhetherDeleted();
+  deleted_ = row == nullptr ? table_knows_ : row->phase == coord::Space::Phase::kForced;
+  if (deleted_) return Take({});
+  const ReplicaId best = Best(row);
+  if (!best || best == node_ || best == entering_) return;
+  entering_ = best;
+  ticks_entering_ = 0;
+  Send(best, Encode(Say::kEnter, kNoId));
+  if (best == commons_.site.self) Take(best);
+}
+
+void Route::OnTableChanged() {
+  shunned_.clear();
+  Look();
+}
+
+void Route::AskWhetherDeleted() {
+  if (std::exchange(asks_table_, true)) return;
+  commons_.site.first_group.backend().ReadBarrier({}, [this, alive = std::weak_ptr(alive_)](const Status& passed) {
+    if (alive.expired()) return;
+    asks_table_ = false;
+    if (!passed.ok()) return;
+    table_knows_ = true;
+    Look();
+  });
+}
+
+void Route::Leave() {
+  if (node_ == commons_.site.self) See(node_, desk_.view());
+  if (node_) Send(std::exchange(node_, {}), Encode(Say::kLeave, kNoId));
+}
+
+void Route::Take(ReplicaId node) {
+  Leave();
+  node_ = node;
+  entering_ = {};
+  ticks_leaderless_ = 0;
+  changed_();
+}
+
+void Route::Shun(ReplicaId node) {
+  if (node != node_ && node != entering_) return;
+  shunned_.insert(node);
+  entering_ = {};
+  if (node == node_) Take({});
+  Look();
+}
+
+// A newcomer is asked again and again: the copy that it replaces must be left before it loses its vote, or it would
+// never hear what became of the writes that it has passed on.
+void Route::OnRefused(ReplicaId node) {
+  if (node_ && node == entering_) expected_ = node;
+  Shun(node);
+}
+
+void Route::Tick() {
+  if (courier_.strand().lent()) return;
+  shunned_.erase(std::exchange(expected_, {}));
+  if (!node_ && ticks_leaderless_ > 1) view_.leader = {};  // not while it only goes from one copy to the next
+  if (++ticks_ % kPatienceTicks == 0 || (!node_ && !entering_)) shunned_.clear();
+  if (entering_ && ++ticks_entering_ > kPatienceTicks) Shun(entering_);
+  // It may be cut off from the others, and this node not.
+  ticks_leaderless_ = !node_ || (here() == nullptr && !view_.leader) ? ticks_leaderless_ + 1 : 0;
+  if (ticks_leaderless_ > kPatienceTicks) shunned_.insert(node_);
+  Look();
+}
+
+}  // namespace quorate::fleet::remote

@@ -1,0 +1,66 @@
+// Route: which copy of a space this node asks, and what it has seen of the space. The copy here is best, then the
+// leader's, then any that is wanted, then one that is leaving. A better one is asked to take this node as its guest
+// before the present one is left.
+//
+// Owned by SpaceBackend. Thread rule: the space's strand; another copy is looked for at home only.
+// Invariant: seen() covers all that a client here was told by another copy than the present one. So to its clients a
+// node is one member, whose state never goes back.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+
+#include "spaces/forwarding/desk.h"
+
+namespace quorate::fleet::remote {
+
+class Route {
+ public:
+  Route(Courier& courier, Desk& desk, std::function<void()> changed)
+      : courier_(courier), desk_(desk), changed_(std::move(changed)) {}
+
+  ReplicaId node() const { return node_; }  // 0: there is none now
+  Copy* here() const { return node_ == commons_.site.self ? desk_.copy() : nullptr; }
+  bool deleted() const { return deleted_; }
+  bool steady() const { return node_ && !entering_ && !asks_table_; }
+  LogIndex seen() const;
+  Revision seen_revision() const { return seen_revision_; }
+  coord::ClusterView view() const;
+  void Send(ReplicaId to, std::string message) const { courier_.ToDesk(to, std::move(message)); }
+  bool HasRoom() const { return courier_.HasRoom(node_); }
+
+  void Look();
+  void OnTableChanged();
+  void Tick();
+  void See(ReplicaId from, const coord::ClusterView& view);
+  void OnView(ReplicaId from, const coord::ClusterView& view);
+  void Shun(ReplicaId node);  // for a while: it has refused, or does not answer
+  void OnRefused(ReplicaId node);
+  void Leave();
+
+ private:
+  ReplicaId Best(const coord::Space* row) const;
+  void Take(ReplicaId node);
+  void AskWhetherDeleted();
+
+  Courier& courier_;
+  Commons& commons_ = courier_.commons();
+  const GroupId group_ = courier_.group();
+  Desk& desk_;
+  const std::function<void()> changed_;
+  ReplicaId node_, entering_;
+  std::set<ReplicaId> shunned_;
+  ReplicaId expected_;       // one of them, until the next tick only
+  coord::ClusterView view_;  // as node_ said last
+  LogIndex seen_;
+  Revision seen_revision_ = 0;
+  std::uint64_t ticks_ = 0, ticks_entering_ = 0, ticks_leaderless_ = 0;
+  bool table_knows_ = false;  // it has come so far that it names the space if there is one
+  bool asks_table_ = false;
+  bool deleted_ = false;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet::remote

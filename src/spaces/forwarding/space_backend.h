@@ -1,0 +1,98 @@
+// SpaceBackend: one space as this node's clients see it, wherever its copies are. What is frequent goes straight to a
+// copy that is here and up to date; all else goes as a message to a desk, this node's own included.
+//
+// Owned by Backends, which tells it what happens. Thread rule: the space's strand. The route never changes from inside
+// a call of coord::Backend.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "spaces/forwarding/watches.h"
+#include "worker/home.h"
+#include "worker/shortcuts.h"
+
+namespace quorate::fleet::remote {
+
+class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
+ public:
+  SpaceBackend(Commons& commons, GroupId group) : commons_(commons), group_(group) {}
+  ~SpaceBackend() override { *self_ = nullptr; }
+
+  void Propose(const coord::RequestContext& context, coord::Command command,
+               std::function<void(Result<coord::CommandOutcome>)> done) override;
+  void ReadBarrier(const coord::RequestContext& context, Done done) override;
+  void Read(const coord::RequestContext& context, coord::Query query,
+            std::function<void(Result<coord::Answer>)> done) override;
+  void Admit(const coord::RequestContext& context, coord::Right right, Done done) override;
+  coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
+                           std::function<void(Result<Revision>)> created) override {
+    return watches_.Add(context, std::move(request), sink, std::move(created));
+  }
+  void CancelWatch(coord::WatchHandle watch) override { watches_.Cancel(watch); }
+  void AskProgress(std::vector<coord::WatchHandle> watches,
+                   std::function<void(std::optional<Revision>)> done) override {
+    watches_.AskProgress(watches, std::move(done));
+  }
+  void ResumeWatches() override;
+  coord::ClusterView cluster() const override { return route_.view(); }
+  void MoveLeader(const coord::RequestContext& context, ReplicaId to, Done done) override;
+  // Why it could not be opened is told by the download's first piece.
+  Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override;
+  void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
+                   std::function<void(ReadOrNot)> done) override;
+  void ProposeIfSmall(coord::RequestContext context, coord::Command command,
+                      std::function<void(ProposedOrNot)> done) override;
+
+  // ---- from the home thread, lent or not
+  std::shared_ptr<coord::Backend> Hold();
+  edge::Strand& strand() const { return courier_.strand(); }
+  Courier& courier() { return courier_; }
+  edge::Home& home();  // it has one when it is lent
+
+  void OnMessage(ReplicaId node, const Bytes& message);
+  void OnSilent(ReplicaId node);
+  void OnApplied();
+  void OnCopyEnds();
+  bool Dozes();  // through this tick: its copy here sleeps, and nothing is under way
+  bool Tick();   // false: nobody has used it for a while
+  Desk& desk() { return desk_; }
+  Route& route() { return route_; }
+  Calls& calls() { return calls_; }
+
+ private:
+  coord::Backend* Readable() const;  // the copy here, unless it is behind
+  void ReadHere(coord::Backend& here, const coord::RequestContext& context, coord::Query&& query,
+                std::function<void(Result<coord::Answer>)>&& done);
+  void Ask(Say say, const coord::RequestContext& context, std::string body, Done done);
+  void Await(const coord::RequestContext& context, const coord::Query& query,
+             std::function<void(Result<coord::Answer>)> done);
+  void Stop(const coord::StopAwaiting& stop);
+  std::vector<coord::MemberInfo> Members() const;
+  void TellMembers(std::function<void(Result<coord::Answer>)> done);
+  void SeeFormerCopy();
+  void OnRoute();
+  void Publish();
+  void Mark();
+
+  Commons& commons_;
+  const GroupId group_;
+  Share asked_{commons_.asked};
+  Share watching_{commons_.watches};
+  Courier courier_{commons_, group_, std::bind_front(&SpaceBackend::OnMessage, this)};
+  Desk desk_{courier_};
+  Route route_{courier_, desk_, [this] { OnRoute(); }};
+  Calls calls_{courier_, route_, asked_, watching_};
+  Watches watches_{commons_, route_, calls_, watching_};
+  std::map<std::pair<coord::TicketId, std::uint64_t>, std::uint64_t> waits_;  // their calls, by ticket and listener
+  std::optional<edge::Home> home_;
+  Revision marked_ = 0, marked_compaction_ = 0;
+  std::uint64_t ticks_ = 0, used_at_ = 0;
+  const std::shared_ptr<SpaceBackend*> self_ = std::make_shared<SpaceBackend*>(this);  // held by all who use it
+};
+
+}  // namespace quorate::fleet::remote

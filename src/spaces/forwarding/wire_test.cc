@@ -1,0 +1,73 @@
+#include "spaces/forwarding/wire.h"
+
+#include <gtest/gtest.h>
+
+#include "base/testing/pinned.h"
+#include "coord/errors.h"
+
+namespace quorate::fleet::remote {
+namespace {
+
+// It is written so and read so; no beginning of it is taken for the whole, and no changed byte does harm.
+template <class Value>
+void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank = {}) {
+  const auto again = [&blank](const std::string& bytes) {
+    const Bytes message(bytes);
+    Value read = blank;
+    return Wire(message).Get(&read) ? Hex(Encode(read)) : "refused";
+  };
+  const std::string bytes = Encode(value);
+  EXPECT_EQ(Hex(bytes), hex);
+  EXPECT_EQ(again(bytes), hex);
+  for (std::size_t at = 0; at < bytes.size(); ++at) {
+    EXPECT_EQ(again(bytes.substr(0, at)), "refused");
+    for (int other = 0; other < 256; ++other) {
+      const std::string taken = again(std::string(bytes).replace(at, 1, 1, static_cast<char>(other)));
+      EXPECT_TRUE(taken == "refused" || again(Unhex(taken)) == taken) << taken;
+    }
+  }
+}
+
+TEST(RemoteWire, BytesArePinned) {
+  const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
+  ExpectOnWire(Status(StatusCode::kUnavailable, "no", 53), "0e35026e6f");
+  ExpectOnWire(coord::RequestContext{0, coord::ShownToken{LogIndex(5), "d"}, 9}, "0205016409");
+  ExpectOnWire(coord::ClusterView{{}, {}, ReplicaId(1), 2, LogIndex(3), LogIndex(4), false, 5, true, 6},
+               "010203040a0106");
+  ExpectOnWire(coord::WatchRequest{"a", "b", 3, true}, "0161016206010000");
+  ExpectOnWire(coord::WatchEvent{{store::Event::Type::kDelete, kv}, {}}, "01016b01760204060800");
+  ExpectOnWire<coord::Query>(coord::RangeQuery{{"a", "b", 1, 2}, {3, 4}, true},
+                             "00016101620204000000000000000003040100");
+  ExpectOnWire<coord::Query>(coord::AwaitTicket{"l", 7, true}, "10016c0701");
+  ExpectOnWire<coord::Query>(coord::PartQuery{"p"}, "130170");
+  ExpectOnWire(coord::Answer{3, coord::RangeAnswer{{{kv}, true, 2}, "r"}}, "0601016b01760204060801040172",
+               BlankAnswer(0));
+  coord::CommandOutcome blank;
+  blank.kind = coord::CommandBody(coord::TxnRequest()).index();
+  coord::CommandOutcome outcome = blank;
+  outcome.index = LogIndex(8);
+  outcome.body = coord::TxnResponse{true, {coord::PutResponse{kv}, std::make_shared<const coord::TxnResponse>()}};
+  ExpectOnWire(outcome, "00080001020101016b017602040608030000", blank);
+}
+
+TEST(RemoteWire, ReasonsKeepTheirNumbers) {
+  EXPECT_EQ(static_cast<int>(coord::Reason::kTimedOut), 47);
+  EXPECT_EQ(static_cast<int>(coord::Reason::kFenced), 64);
+  EXPECT_EQ(static_cast<int>(coord::Reason::kFleetChanged), 67);
+}
+
+TEST(RemoteWire, RefusesWhatNoBackendCouldTake) {
+  for (coord::Query query :
+       {coord::Query(coord::TxnQuery{{{}, {coord::PutRequest()}, {}}}), coord::Query(coord::NodeCall())}) {
+    const Bytes message(Encode(query));
+    EXPECT_FALSE(Wire(message).Get(&query));
+  }
+  std::string nested = "00";
+  for (int depth = 0; depth < 100'000; ++depth) nested += "010103";
+  const Bytes message(Unhex(nested + "0000"));
+  coord::Answer answer = BlankAnswer(coord::Query(coord::TxnQuery()).index());
+  EXPECT_FALSE(Wire(message).Get(&answer));
+}
+
+}  // namespace
+}  // namespace quorate::fleet::remote

@@ -1,0 +1,61 @@
+// Fleet: all that a node does for spaces, beside its member of group 1. The server and the simulator run it alike.
+//
+// Made by server/spaces and sim/fleet. Thread rule: the home thread. It is destroyed after who observes its copies, and
+// before group 1, the store and the log.
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "spaces/placement/admin.h"
+#include "spaces/placement/census.h"
+#include "spaces/placement/keeper.h"
+#include "spaces/replicas/budget.h"
+#include "spaces/replicas/copies.h"
+#include "spaces/replicas/site.h"
+
+namespace quorate::fleet {
+
+class Fleet {
+ public:
+  // Then copies().Open(), then site().router.Start().
+  Fleet(const FleetOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
+        host::GroupHost& first_group)
+      : site_{options,
+              options.host.self.id,
+              node,
+              store,
+              random,
+              first_group,
+              Router(node.transport, BeatsOfSilence(options.host.group))} {}
+
+  void OnApplied() { copies_.Look(); }  // of group 1, and when its tables are of the present
+  // With group 1's chores.
+  void Tick() {
+    if (!site_.table().all().empty() || !copies_.all().empty()) site_.router.Beat();
+    copies_.Look();
+    keeper_.Tick();
+    budget_.Tick();
+  }
+
+  Site& site() { return site_; }
+  Copies& copies() { return copies_; }
+  Keeper& keeper() { return keeper_; }
+  Census& census() { return census_; }
+  Admin& admin() { return admin_; }
+
+ private:
+  static std::uint64_t BeatsOfSilence(const replica::GroupOptions& group) {
+    constexpr std::uint64_t kBeatNs = 100'000'000;
+    return 2 + group.core.election_ticks * group.tick_ns / kBeatNs;
+  }
+
+  Site site_;
+  Copies copies_{site_};
+  Budget budget_{site_, copies_};
+  Keeper keeper_{site_};
+  Census census_{site_, copies_};
+  Admin admin_{site_, keeper_, census_};
+};
+
+}  // namespace quorate::fleet

@@ -1,0 +1,62 @@
+// Lender: lends busy spaces to the node's other reactors, copy and backend together (spaces/offload/lending.h says
+// which). There they propose, replicate, apply, read and feed watches. All else happens at home, and who needs a space
+// for it recalls it. Why so: docs/design/008-spaces.md.
+//
+// Owned by Backends, which ticks it. Thread rule: the home thread. No reactor runs a task of it once it is gone.
+// Invariant: a space is lent only while it is steady: nothing is to be steered, routed, resolved or waited for.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "spaces/forwarding/space_backend.h"
+#include "spaces/offload/lending.h"
+
+namespace quorate::fleet::remote {
+
+class Lender {
+ public:
+  Lender(Commons& commons, std::function<SpaceBackend&(GroupId)> open) : commons_(commons), open_(std::move(open)) {}
+
+  void UseReactors(std::vector<env::Executor*> reactors);  // in the place of the former ones
+  bool lends() const { return !reactors_.empty(); }
+  void Notice(Copy& copy);  // it may be busy
+  void Tick();
+  void RecallAll();
+  bool idle() const { return loans_.empty(); }
+  LendingCounts counts() const;
+
+ private:
+  struct Rate {
+    std::uint64_t Measure(std::uint64_t requests);  // each tick; a second, lately
+    std::uint64_t seen = 0, sum = 0;
+  };
+  struct Loan {
+    Claim claim = {};
+    Rate rate;
+    bool noticed = true;
+    SpaceBackend* space = nullptr;  // while it is busy
+    std::shared_ptr<coord::Backend> hold = nullptr;
+    std::size_t lent_to = 0;  // as far as this knows: anybody may recall it
+    std::uint64_t rest_ticks = 0;
+    bool visited = false;  // and not back yet
+  };
+
+  void Measure(GroupId group, Loan& loan);
+  void Follow(GroupId group, Loan& loan);
+  void OnReturned(GroupId group, Loan& loan);
+  void Visit(GroupId group, Loan& loan);
+  bool IsSteady(SpaceBackend& space) const;
+
+  Commons& commons_;
+  const std::function<SpaceBackend&(GroupId)> open_;
+  std::vector<env::Executor*> reactors_;
+  std::map<GroupId, Loan> loans_;
+  Rate first_group_;
+  std::uint64_t ticks_ = 0, loans_made_ = 0;
+};
+
+}  // namespace quorate::fleet::remote

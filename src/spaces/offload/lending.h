@@ -1,0 +1,32 @@
+// Lending: which busy spaces run on which reactors. A reactor does all for such a space, sockets too, so a small one
+// is best there and a large one at home, where all edges feed it.
+//
+// Used by remote::Lender. A plain function of its arguments, no thread rule.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "spaces/replicas/offload_options.h"
+
+namespace quorate::fleet {
+
+struct LendingCounts {
+  std::vector<std::size_t> on_reactors;  // now
+  std::uint64_t loans = 0;               // since the start
+};
+
+struct Claim {
+  std::uint64_t load = 0;
+  std::size_t reactor = 0;     // 0: home
+  std::size_t asked_from = 0;  // the reactor of a recent client, who may not be able to follow
+};
+
+// Sets each claim's reactor. `other_load` is home's besides.
+void Place(const std::vector<Claim*>& claims, std::uint64_t other_load, std::size_t reactors,
+           const LendingOptions& options);
+// Moves at most one, from the busiest reactor to the calmest, unless they differ by no more than small loads waver.
+void Even(const std::vector<Claim*>& claims, std::size_t reactors, const LendingOptions& options);
+
+}  // namespace quorate::fleet

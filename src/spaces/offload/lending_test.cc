@@ -1,0 +1,88 @@
+#include "spaces/offload/lending.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <random>
+#include <utility>
+#include <vector>
+
+namespace quorate::fleet {
+namespace {
+
+class LendingTest : public testing::Test {
+ protected:
+  static constexpr std::size_t kReactors = 3;
+
+  std::vector<Claim*> All() {
+    std::vector<Claim*> all(claims_.size());
+    std::ranges::transform(claims_, all.begin(), [](Claim& claim) { return &claim; });
+    return all;
+  }
+  std::vector<std::size_t> Reactors() const {
+    std::vector<std::size_t> reactors(claims_.size());
+    std::ranges::transform(claims_, reactors.begin(), &Claim::reactor);
+    return reactors;
+  }
+  // The reactors of spaces that have these loads now.
+  std::vector<std::size_t> With(const std::vector<std::uint64_t>& loads, std::uint64_t other_load = 0) {
+    claims_.resize(loads.size());
+    for (std::size_t i = 0; i < loads.size(); ++i) claims_[i].load = loads[i];
+    Place(All(), other_load, kReactors, {});
+    return Reactors();
+  }
+
+  using At = std::vector<std::size_t>;
+  std::vector<Claim> claims_;
+};
+
+TEST_F(LendingTest, ACalmNodeLendsNothingAndNoNodeWhatIsIdleOrLarge) {
+  EXPECT_EQ(With({200, 200, 200, 200}), (At{0, 0, 0, 0}));
+  EXPECT_EQ(With({5'000, 9, 300, 200}), (At{0, 0, 1, 2}));
+}
+
+TEST_F(LendingTest, OneSpaceGetsOutFromBehindABusyDefault) {
+  EXPECT_EQ(With({2'000}), At{0});
+  EXPECT_EQ(With({2'000}, 6'000), At{1});
+}
+
+TEST_F(LendingTest, WhatIsLentComesBackOnlyWellBeyondTheBounds) {
+  EXPECT_EQ(With({250}, 750), At{1});
+  EXPECT_EQ(With({350}, 650), At{1});
+  EXPECT_EQ(With({5}, 500), At{1});
+  EXPECT_EQ(With({400}, 600), At{0});
+  EXPECT_EQ(With({250}, 750), At{1});
+  EXPECT_EQ(With({100}, 300), At{0});
+}
+
+TEST_F(LendingTest, ASpaceGoesToItsClientsWhileThereIsRoom) {
+  claims_.assign(6, {.asked_from = 3});
+  EXPECT_EQ(With(std::vector<std::uint64_t>(6, 500)), (At{3, 3, 1, 2, 1, 2}));
+}
+
+// Seven applications at 15 requests a second changed their reactors about once a second.
+TEST_F(LendingTest, SmallLoadsThatWaverMoveNothing) {
+  claims_ = {{22, 1}, {20, 1}, {21, 1}, {9, 2}, {8, 2}, {10, 3}, {12, 3}};
+  Even(All(), kReactors, {});
+  EXPECT_EQ(Reactors(), (At{1, 1, 1, 2, 2, 3, 3}));
+}
+
+TEST_F(LendingTest, EveningComesToRestAndLeavesNoMoveThatWouldHelpMuch) {
+  std::mt19937 random(1);
+  for (int round = 0; round < 200; ++round) {
+    claims_.resize(4 + random() % 60);
+    for (Claim& claim : claims_) claim = {10 + random() % 1'000, 1 + random() % 2};
+    std::size_t moves = 0;
+    for (At before; std::exchange(before, Reactors()) != Reactors(); ++moves) {
+      ASSERT_LE(moves, 2 * claims_.size());
+      Even(All(), kReactors, {});
+    }
+    std::vector<std::uint64_t> loads(kReactors);
+    for (const Claim& claim : claims_) loads[claim.reactor - 1] += claim.load;
+    const auto [least, most] = std::ranges::minmax(loads);
+    EXPECT_LE(most - least, std::max<std::uint64_t>(most / 5, 1'515));
+  }
+}
+
+}  // namespace
+}  // namespace quorate::fleet

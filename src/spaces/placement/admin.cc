@@ -1,0 +1,259 @@
+#include "spaces/placement/admin.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "coord/space/texts.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::size_t kLabelMax = 63;
+constexpr std::size_t kPortsMax = 8;
+constexpr std::size_t kUsualCopies = 3;
+constexpr std::uint64_t kLevelTurnNs = 200'000'000;
+
+Status CheckAsked(const coord::Space& space) {
+  if (space.copies == 0 || space.copies > coord::kCopiesMax) {
+    return Status::InvalidArgument("quorate: a space has 1 to " + std::to_string(coord::kCopiesMax) + " copies");
+  }
+  if (space.ports.size() > kPortsMax) {
+    return Status::InvalidArgument("quorate: a space has at most " + std::to_string(kPortsMax) + " ports");
+  }
+  for (const coord::SpacePort& port : space.ports) {
+    if (std::ranges::count(space.ports, port.port, &coord::SpacePort::port) == 1) continue;
+    return Status::InvalidArgument("quorate: port " + std::to_string(port.port) + " is named twice");
+  }
+  return Status::Ok();
+}
+
+Status CheckNamedNodes(const coord::Space& space, const Nodes& nodes) {
+  for (const std::string& name : space.nodes) {
+    RETURN_IF_ERROR(NodeNamed(nodes, name).status());
+    if (std::ranges::count(space.nodes, name) != 1)
+      return Status::InvalidArgument("quorate: " + name + " is named twice");
+  }
+  return Status::Ok();
+}
+
+Status CheckServing(const coord::Space& space) {
+  if (space.phase == coord::Space::Phase::kServing) return Status::Ok();
+  if (space.phase != coord::Space::Phase::kPlanted) return coord::errors::SpaceDeleted();
+  return Status::FailedPrecondition("quorate: space " + space.name + " is still being restored");
+}
+
+Status HasNoCopy(const std::string& node, const coord::Space& space) {
+  return Status::FailedPrecondition("quorate: node " + node + " has no copy of space " + space.name);
+}
+
+}  // namespace
+
+Status CheckLabel(std::string_view what, std::string_view name) {
+  const bool good = !name.empty() && name.size() <= kLabelMax && name.front() != '-' && name.back() != '-' &&
+                    name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
+  if (good) return Status::Ok();
+  return Status::InvalidArgument("quorate: the name of a " + std::string(what) +
+                                 " is 1 to 63 small letters, digits and dashes, with no dash at either end");
+}
+
+Result<NodeFacts> NodeNamed(const Nodes& nodes, const std::string& name) {
+  std::string names;
+  for (const NodeFacts& node : nodes) {
+    if (node.name.empty()) continue;
+    if (node.name == name) return node;
+    names.append(names.empty() ? "" : ", ").append(node.name);
+  }
+  return Status::NotFound("quorate: there is no node \"" + name.substr(0, kLabelMax) + "\": the nodes are " + names);
+}
+
+void Admin::OnTable(std::function<void(Done)> attempt, Done done, int attempts) {
+  const std::weak_ptr<const bool> alive = alive_;
+  const auto again = [this, attempt, done, attempts, alive] {
+    if (!alive.expired()) OnTable(attempt, done, attempts - 1);
+  };
+  auto run = [this, attempt = std::move(attempt), done = std::move(done), again, attempts,
+              alive](const Status& passed) {
+    if (alive.expired()) return;
+    if (!passed.ok()) return done(passed);
+    if (site_.first_group.machine().feature_level() >= coord::kSpacesLevel) {
+      return attempt([done, again, attempts](const Status& status) {
+        coord::ReasonOf(status) == coord::Reason::kFleetChanged&& attempts > 1 ? again() : done(status);
+      });
+    }
+    if (attempts > 1) {  // a new cluster rises within moments
+      site_.node.executor.After(kLevelTurnNs, again);
+      return;
+    }
+    done(coord::errors::Make(coord::Reason::kNotCapable, StatusCode::kFailedPrecondition,
+                             "quorate: this cluster does not know spaces yet: every member must run 0.5 or later, and "
+                             "the upgrade be finished (quorate upgrade finish)"));
+  };
+  site_.first_group.backend().ReadBarrier({}, std::move(run));
+}
+
+Result<coord::Space> Admin::Row(const std::string& name) const {
+  if (name == coord::kDefaultSpace) {
+    return Status::InvalidArgument(
+        "quorate: the space default is the cluster's own: its flags and members say what it is");
+  }
+  const coord::Space* space = site_.table().Named(name);
+  if (space == nullptr) return coord::errors::NoSuchSpace(name);
+  return *space;
+}
+
+void Admin::OnRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
+  const auto attempt = [this, name, change = std::move(change)](const Done& ended) {
+    Result<coord::Space> space = Row(name);
+    const Status changed = space.ok() ? change(*space) : space.status();
+    changed.ok() ? site_.Put(*std::move(space), ended) : ended(changed);
+  };
+  OnTable(attempt, std::move(done));
+}
+
+Result<coord::Space> Admin::NewRow(coord::Space asked) const {
+  RETURN_IF_ERROR(CheckLabel("space", asked.name));
+  if (asked.name == coord::kDefaultSpace)
+    return Status(StatusCode::kAlreadyExists, "quorate: space default exists already");
+  const Nodes nodes = keeper_.nodes();
+  if (asked.copies == 0) {
+    const std::size_t usable =
+        std::ranges::count_if(nodes, [](const auto& n) { return !n.name.empty() && !n.draining; });
+    asked.copies = asked.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kUsualCopies) : asked.nodes.size();
+  }
+  RETURN_IF_ERROR(CheckAsked(asked));
+  RETURN_IF_ERROR(CheckNamedNodes(asked, nodes));
+  constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
+  asked.group = GroupId(kLowestGroup + site_.random.Below(kLowestGroup));
+  asked.version = 0;
+  asked.created_ms = site_.node.clock.WallNs() / 1'000'000;
+  RETURN_IF_ERROR(PlaceFirst(asked, nodes));
+  return asked;
+}
+
+void Admin::Create(coord::Space asked, std::function<void(Result<GroupId>)> done) {
+  const auto group = std::make_shared<GroupId>();
+  const auto attempt = [this, asked = std::move(asked), group](const Done& ended) {
+    Result<coord::Space> space = NewRow(asked);
+    if (!space.ok()) return ended(space.status());
+    *group = space->group;
+    site_.Put(*std::move(space), ended);
+  };
+  OnTable(attempt,
+          [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
+}
+
+void Admin::Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
+  const auto checked = [this, change = std::move(change)](coord::Space& space) {
+    const auto places = [&space] { return std::tuple(space.copies, space.nodes, space.across_zones); };
+    const auto before = places();
+    const std::vector<std::string> named = space.nodes;  // some may have left since
+    RETURN_IF_ERROR(CheckServing(space));
+    RETURN_IF_ERROR(change(space));
+    const Nodes nodes = keeper_.nodes();
+    RETURN_IF_ERROR(CheckAsked(space));
+    if (space.nodes != named) RETURN_IF_ERROR(CheckNamedNodes(space, nodes));
+    return places() == before ? Status() : CheckRoom(space, nodes);
+  };
+  OnRow(name, checked, std::move(done));
+}
+
+void Admin::Delete(const std::string& name, bool force, Done done) {
+  using Phase = coord::Space::Phase;
+  const auto attempt = [this, name, force](const Done& ended) {
+    Result<coord::Space> space = Row(name);
+    if (!space.ok()) return ended(space.status());
+    if (space->phase == Phase::kPlanted) return site_.Erase(*space, ended);  // no node serves it
+    const bool serves = space->phase == Phase::kServing;
+    if (serves && !force && !MajorityIsHeard(space->voters, keeper_.nodes())) {
+      return ended(Status::FailedPrecondition("quorate: most copies of space " + name +
+                                              " cannot be reached: only --force deletes it now"));
+    }
+    if (serves) ++space->generation;
+    space->phase = force || space->phase == Phase::kForced ? Phase::kForced : Phase::kClosing;
+    space->ports.clear();
+    site_.Put(*std::move(space), ended);
+  };
+  OnTable(attempt, std::move(done));
+}
+
+void Admin::MoveCopy(const std::string& name, const std::string& from, const std::string& to, Done done) {
+  const auto move = [this, from, to](coord::Space& space) {
+    RETURN_IF_ERROR(CheckServing(space));
+    const Nodes nodes = keeper_.nodes();
+    const Result<NodeFacts> source = NodeNamed(nodes, from), target = NodeNamed(nodes, to);
+    RETURN_IF_ERROR(source.status());
+    RETURN_IF_ERROR(target.status());
+    const ReplicaId copy = coord::CopyOn(source->id, space.wanted);
+    if (!copy) return HasNoCopy(from, space);
+    if (!keeper_.GetsOn(space, nodes)) {
+      return Status::FailedPrecondition("quorate: space " + space.name +
+                                        " cannot move without the nodes that are away (quorate space describe)");
+    }
+    if (space.moving() || keeper_.Moving(nodes) >= site_.table().policy().moves_at_once) {
+      return Status::ResourceExhausted("quorate: other copies are moving: try again when they have arrived");
+    }
+    RETURN_IF_ERROR(Fits(space, *target, copy, nodes));
+    fleet::MoveCopy(space, copy, target->id);
+    return Status::Ok();
+  };
+  OnRow(name, move, std::move(done));
+}
+
+void Admin::MoveLeader(const std::string& name, const std::string& to, Done done) {
+  const auto attempt = [this, name, to](const Done& ended) {
+    const Result<coord::Space> space = Row(name);
+    if (!space.ok()) return ended(space.status());
+    const Result<NodeFacts> node = NodeNamed(keeper_.nodes(), to);
+    if (!node.ok()) return ended(node.status());
+    if (!coord::CopyOn(node->id, space->wanted)) return ended(HasNoCopy(to, *space));
+    if (!node->heard) return ended(Status::FailedPrecondition("quorate: node " + to + " cannot be reached"));
+    census_.AskToLead(*space, node->id);
+    ended({});
+  };
+  OnTable(attempt, std::move(done));
+}
+
+void Admin::SetPolicy(std::function<Status(coord::FleetPolicy&, const Nodes&)> change, Done done) {
+  const auto attempt = [this, change = std::move(change)](const Done& ended) {
+    coord::FleetPolicy policy = site_.table().policy();
+    const Nodes nodes = keeper_.nodes();
+    std::erase_if(policy.draining, [&](ReplicaId node) { return FindNode(nodes, node) == nullptr; });
+    const Status changed = change(policy, nodes);
+    changed.ok() ? site_.Put(std::move(policy), ended) : ended(changed);
+  };
+  OnTable(attempt, std::move(done));
+}
+
+Status Admin::CheckRoomWithout(ReplicaId node) const {
+  Nodes others = keeper_.nodes();
+  std::erase_if(others, [node](const NodeFacts& one) { return one.id == node; });
+  for (const auto& [group, space] : site_.table().all()) {
+    if (space.phase != coord::Space::Phase::kServing || !coord::CopyOn(node, space.wanted)) continue;
+    if (CheckRoom(space, others).ok()) continue;
+    return Status::FailedPrecondition("quorate: no other node can take its copy of space " + space.name +
+                                      ": add a node, or ask for other copies (quorate space update)");
+  }
+  return Status::Ok();
+}
+
+void Admin::Drain(ReplicaId node, bool drain, Done done) {
+  const auto change = [this, node, drain](coord::FleetPolicy& policy, const Nodes&) {
+    std::erase(policy.draining, node);
+    if (!drain) return Status::Ok();
+    policy.draining.push_back(node);
+    return CheckRoomWithout(node);
+  };
+  SetPolicy(change, std::move(done));
+}
+
+Status Admin::LetLeave(ReplicaId node) {
+  const auto copies = std::ranges::count_if(
+      site_.table().all(), [node](const auto& entry) { return bool(coord::CopyOn(node, entry.second.placed())); });
+  if (copies == 0 || !site_.Hears(node)) return Status::Ok();
+  RETURN_IF_ERROR(CheckRoomWithout(node));
+  if (std::ranges::count(site_.table().policy().draining, node) == 0) Drain(node, true, [](const Status&) {});
+  return Status::FailedPrecondition("quorate: the member is being emptied first (copies of spaces left: " +
+                                    std::to_string(copies) + "): ask again when `quorate space nodes` shows none");
+}
+
+}  // namespace quorate::fleet

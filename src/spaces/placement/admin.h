@@ -1,0 +1,53 @@
+// Admin: what an operator asks of the fleet. Each call reads the table as it is now, changes one row, and begins again
+// if another has changed that meanwhile. `done` says that the table has it: the copies follow by themselves.
+//
+// Owned by Fleet; called by server/spaces and the simulator, who have judged who asks. Thread rule: the home thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "spaces/placement/census.h"
+#include "spaces/placement/keeper.h"
+
+namespace quorate::fleet {
+
+// Names of spaces and zones are labels as DNS has them: a server name in TLS begins with one.
+Status CheckLabel(std::string_view what, std::string_view name);
+Result<NodeFacts> NodeNamed(const Nodes& nodes, const std::string& name);
+
+class Admin {
+ public:
+  Admin(Site& site, Keeper& keeper, Census& census) : site_(site), keeper_(keeper), census_(census) {}
+
+  // Of `asked`, name, protocol and "what was asked for" count. No copies: as many as it names nodes, else three, or
+  // all nodes where there are fewer.
+  void Create(coord::Space asked, std::function<void(Result<GroupId>)> done);
+  void Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
+  void Delete(const std::string& name, bool force, Done done);
+  // Between nodes. RESOURCE_EXHAUSTED: not yet; as many move as the policy allows, or this space does.
+  void MoveCopy(const std::string& name, const std::string& from, const std::string& to, Done done);
+  void MoveLeader(const std::string& name, const std::string& to, Done done);  // done when the leader was asked
+  void SetPolicy(std::function<Status(coord::FleetPolicy&, const Nodes&)> change, Done done);
+  void Drain(ReplicaId node, bool drain, Done done);
+  // Ok if it has no copies, or cannot be reached. Otherwise it is being emptied from now on.
+  Status LetLeave(ReplicaId node);
+
+  // Runs `attempt` on the present table, and again if it ends with Reason::kFleetChanged.
+  void OnTable(std::function<void(Done)> attempt, Done done, int attempts = 10);
+  // The row of a space that does not exist yet: checked, with its id and its first copies.
+  Result<coord::Space> NewRow(coord::Space asked) const;
+  Result<coord::Space> Row(const std::string& name) const;
+
+ private:
+  void OnRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
+  Status CheckRoomWithout(ReplicaId node) const;
+
+  Site& site_;
+  Keeper& keeper_;
+  Census& census_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet

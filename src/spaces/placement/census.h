@@ -1,0 +1,49 @@
+// Census: asks all nodes how their copies are, and passes on the wish that another should lead. Nothing is sent unless
+// somebody wants to know, and no group is woken for it.
+//
+// Owned by Fleet. Thread rule: the home thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+
+#include "spaces/replicas/copies.h"
+#include "spaces/replicas/report.h"
+
+namespace quorate::fleet {
+
+class Census final : private ChannelListener {
+ public:
+  Census(Site& site, Copies& copies);
+  ~Census() override;
+  Census(const Census&) = delete;
+  Census& operator=(const Census&) = delete;
+
+  // `only` 0: of all spaces.
+  std::vector<CopyReport> Own(GroupId only = {}) const;
+  // Without the nodes that do not answer within a second. `done` may be called from inside.
+  void Take(GroupId only, std::function<void(Reports)> done);
+  // Whoever leads hands over, if it can.
+  void AskToLead(const coord::Space& space, ReplicaId node);
+
+ private:
+  struct Round {
+    std::set<ReplicaId> awaited;
+    Reports reports;
+    std::function<void(Reports)> done;
+    env::TimerId timer = 0;
+  };
+  void OnFrame(ReplicaId node, Bytes body) override;
+  void OnTold(ReplicaId node, std::uint64_t round, std::vector<CopyReport> reports);
+  void HandOver(GroupId group, ReplicaId node);
+  void Finish(std::uint64_t round);
+
+  Site& site_;
+  Copies& copies_;
+  std::map<std::uint64_t, Round> rounds_;
+  std::uint64_t last_round_ = 0;
+};
+
+}  // namespace quorate::fleet

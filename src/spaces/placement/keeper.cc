@@ -1,0 +1,120 @@
+#include "spaces/placement/keeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kNsAMillisecond = 1'000'000;
+constexpr std::uint64_t kWiltsAfterMs = 30'000;  // a restore whose node is silent
+
+std::string NamesOf(const std::vector<ReplicaId>& copies, const Nodes& nodes) {
+  std::string names;
+  for (const ReplicaId copy : copies) {
+    if (const NodeFacts* node = FindNode(nodes, copy)) names.append(names.empty() ? "" : ", ").append(node->name);
+  }
+  return names;
+}
+
+std::uint64_t SilentMs(const NodeFacts& node, const std::map<ReplicaId, std::uint64_t>& heard_ns,
+                       std::uint64_t now_ns) {
+  const auto heard = heard_ns.find(node.id);
+  return node.heard || heard == heard_ns.end() ? 0 : (now_ns - heard->second) / kNsAMillisecond;
+}
+
+}  // namespace
+
+Nodes Keeper::Members() const {
+  const coord::FleetPolicy& policy = site_.table().policy();
+  Nodes nodes;
+  for (const coord::MemberInfo& member : site_.first_group.machine().members()) {
+    NodeFacts& node = nodes.emplace_back(NodeFacts{member.id, member.name, {}, site_.Hears(member.id)});
+    const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
+    if (zone != policy.zones.end()) node.zone = zone->zone;
+    node.draining = std::ranges::count(policy.draining, member.id) != 0;
+    node.quarantined = site_.quarantined_nodes.contains(member.id);
+    node.dead = policy.replace_after_ms != 0 && SilentMs(node, heard_ns_, site_.now_ns()) >= policy.replace_after_ms;
+  }
+  return nodes;
+}
+
+Nodes Keeper::nodes() const {
+  Nodes nodes = Members();
+  for (const auto& [group, space] : site_.table().all()) {
+    for (NodeFacts& node : nodes) node.copies += coord::CopyOn(node.id, space.wanted) ? 1 : 0;
+  }
+  return nodes;
+}
+
+std::size_t Keeper::Moving(const Nodes& nodes) const {
+  return std::ranges::count_if(site_.table().all(), [&](const auto& entry) {
+    const coord::Space& space = entry.second;
+    return space.phase == coord::Space::Phase::kServing && space.moving() && GetsOn(space, nodes);
+  });
+}
+
+bool Keeper::GetsOn(const coord::Space& space, const Nodes& nodes) const {
+  const auto arrives = [&](ReplicaId copy) {
+    return site_.Hears(copy) || std::ranges::binary_search(space.voters, copy);
+  };
+  return MajorityIsHeard(space.voters, nodes) && std::ranges::all_of(space.wanted, arrives);
+}
+
+void Keeper::Tick() {
+  if (site_.table().all().empty()) return heard_ns_.clear();
+  Nodes members = Members();
+  for (const NodeFacts& node : members) {
+    if (node.heard || !heard_ns_.contains(node.id)) heard_ns_[node.id] = site_.now_ns();
+  }
+  host::GroupHost& first = site_.first_group;
+  if (awaited_ != 0 || first.backend().cluster().leader != site_.self || !first.present().now()) return;
+  if (members.empty() || (members == passed_members_ && site_.table().changes() == passed_changes_)) return;
+  passed_members_ = std::move(members);
+  passed_changes_ = site_.table().changes();
+  Pass();
+}
+
+void Keeper::Pass() {
+  Nodes all = nodes();
+  std::size_t moving = Moving(all);
+  for (const auto& [group, row] : site_.table().all()) {
+    if (row.phase == coord::Space::Phase::kForced) PassOverRemoved(row, all);
+    if (row.phase == coord::Space::Phase::kPlanted) {
+      const auto lost = [&](ReplicaId copy) {
+        const NodeFacts* node = FindNode(all, copy);
+        return node == nullptr || node->dead || SilentMs(*node, heard_ns_, site_.now_ns()) >= kWiltsAfterMs;
+      };
+      // It has served nobody, and must not replace a space when its node is back, long after the restore has failed.
+      if (std::ranges::all_of(row.wanted, lost)) site_.Erase(row, Await());
+      if (!MajorityIsHeard(row.wanted, all)) passed_changes_ = 0;  // time alone changes that
+    }
+    if (row.phase != coord::Space::Phase::kServing || moving >= site_.table().policy().moves_at_once) continue;
+    if (!row.moving() && !MajorityIsHeard(row.voters, all)) continue;  // it could teach nobody
+    coord::Space space = row;
+    if (!Mend(space, all)) continue;
+    ++moving;
+    LogInfo("the copies of space " + space.name + " are to be on " + NamesOf(space.wanted, all));
+    site_.Put(std::move(space), Await());
+  }
+}
+
+// They will never say that they have dropped their copies.
+void Keeper::PassOverRemoved(coord::Space space, const Nodes& nodes) {
+  const auto removed = [&](ReplicaId copy) { return FindNode(nodes, copy) == nullptr; };
+  if (std::erase_if(space.wanted, removed) + std::erase_if(space.leaving, removed) == 0) return;
+  space.placed().empty() ? site_.Erase(space, Await()) : site_.Put(std::move(space), Await());
+}
+
+Done Keeper::Await() {
+  ++awaited_;
+  return [this, alive = std::weak_ptr<const bool>(alive_)](const Status&) {
+    if (alive.expired()) return;
+    --awaited_;
+    passed_changes_ = 0;
+  };
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,40 @@
+// Keeper: on the leader of group 1, places anew the copies that are not where they should be: on nodes that are dead,
+// removed or being emptied, or of spaces that ask for something else now. So many move at once as the policy allows.
+//
+// Owned by Fleet. Thread rule: the home thread. Every node counts for how long it has not heard the others, for it may
+// lead next; one that restarts counts anew.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "spaces/placement/placement.h"
+#include "spaces/replicas/site.h"
+
+namespace quorate::fleet {
+
+class Keeper {
+ public:
+  explicit Keeper(Site& site) : site_(site) {}
+  void Tick();  // about every 100 ms
+  Nodes nodes() const;
+  // Spaces that move and can get on: one without its quorum or its newcomer holds no other back.
+  std::size_t Moving(const Nodes& nodes) const;
+  bool GetsOn(const coord::Space& space, const Nodes& nodes) const;
+
+ private:
+  Nodes Members() const;  // without their copies
+  void Pass();
+  void PassOverRemoved(coord::Space space, const Nodes& nodes);
+  Done Await();
+
+  Site& site_;
+  std::map<ReplicaId, std::uint64_t> heard_ns_;
+  Nodes passed_members_;  // what the last pass has seen
+  std::uint64_t passed_changes_ = 0;
+  std::size_t awaited_ = 0;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet

@@ -1,0 +1,228 @@
+#include "spaces/replicas/auditor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "coord/fields.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kAuditIntervalNs = 1'000'000'000;
+constexpr std::size_t kAuditPointsMax = 64;  // More than any build sends. It bounds the cost of a comparison.
+
+// The first byte of a frame. A reader ignores kinds that it does not know, and bytes behind the fields that it knows.
+enum class AuditFrame : std::uint8_t { kQuestion = 1, kAnswer = 2 };
+
+}  // namespace
+
+struct AuditedReplica {
+  GroupId group;
+  ReplicaId replica;
+  std::vector<replica::HashPoint> points;  // Empty if the replica is quarantined or loads a snapshot.
+};
+
+struct ReplicaAuditor::Question {
+  LogIndex table_index;         // The applied index of the sender's system group.
+  std::vector<GroupId> listed;  // Groups that the sender's table of spaces has at that index.
+  std::vector<GroupId> unlisted;
+};
+
+struct ReplicaAuditor::Answer {
+  std::string build;
+  std::vector<AuditedReplica> replicas;
+  std::vector<GroupId> deleted;
+};
+
+}  // namespace quorate::fleet
+
+template <>
+inline constexpr auto quorate::coord::kFields<quorate::replica::HashPoint> =
+    std::tuple(&replica::HashPoint::index, &replica::HashPoint::hash);
+template <>
+inline constexpr auto quorate::coord::kFields<quorate::fleet::AuditedReplica> =
+    std::tuple(&fleet::AuditedReplica::group, &fleet::AuditedReplica::replica, &fleet::AuditedReplica::points);
+
+namespace quorate::fleet {
+namespace {
+
+template <class... Fields>
+Writer EncodeAuditFrame(AuditFrame kind, const Fields&... fields) {
+  Writer out = Router::Frame(Channel::kAudit);
+  coord::EncodeField(kind, &out);
+  (coord::EncodeField(fields, &out), ...);
+  return out;
+}
+
+template <class... Fields>
+bool DecodeAuditFields(coord::BodyReader* in, Fields*... fields) {
+  (coord::DecodeField(in, fields), ...);
+  return in->ok();
+}
+
+}  // namespace
+
+ReplicaAuditor::ReplicaAuditor(Site& site, Copies& copies, std::string build, OnOutvoted on_outvoted)
+    : site_(site), copies_(copies), build_(std::move(build)), on_outvoted_(std::move(on_outvoted)) {
+  site_.router.Listen(Channel::kAudit, this);
+  copies_.Observe(this);
+}
+
+ReplicaAuditor::~ReplicaAuditor() {
+  copies_.StopObserving(this);
+  site_.router.Listen(Channel::kAudit, nullptr);
+}
+
+LocalHashes ReplicaAuditor::HashesOf(GroupId group) const {
+  if (group == coord::kFleetGroup) return LocalHashesOf(site_.first_group.group());
+  const Copy* copy = copies_.Find(group);
+  return copy == nullptr ? LocalHashes() : copy->hashes();
+}
+
+// ---- asking
+
+void ReplicaAuditor::Tick() {
+  if (site_.now_ns() < next_round_ns_) return;
+  next_round_ns_ = site_.now_ns() + kAuditIntervalNs;
+  const LogIndex applied = site_.first_group.machine().applied();
+  if (std::exchange(system_group_asked_, applied) != applied) unsettled_.try_emplace(coord::kFleetGroup);
+  ForgetRemovedReplicas();
+  if (!unsettled_.empty()) {
+    for (const ReplicaId node : peers_) Ask(node);
+  }
+  std::erase_if(unsettled_, [this](const auto& one) { return IsSettled(one.first, one.second); });
+}
+
+// A replica that has left its space answers no more, so nothing else would replace its last hashes.
+void ReplicaAuditor::ForgetRemovedReplicas() {
+  for (auto& [group, heard] : unsettled_) {
+    const coord::Space* row = differing_.contains(group) ? site_.table().Find(group) : nullptr;
+    if (row == nullptr) continue;
+    const std::vector<ReplicaId> placed = row->placed();
+    const auto removed = [&placed](const auto& peer) { return std::ranges::count(placed, peer.second.replica) == 0; };
+    if (std::erase_if(heard, removed) != 0) Compare(group, heard);
+  }
+}
+
+bool ReplicaAuditor::IsSettled(GroupId group, const std::map<ReplicaId, PeerHashes>& heard) const {
+  const LocalHashes local = HashesOf(group);
+  if (local.points.empty() || local.voters.empty() || differing_.contains(group)) return false;
+  return std::ranges::all_of(local.voters, [&](ReplicaId voter) {
+    const ReplicaId node = site_.NodeOf(voter);
+    if (!peers_.contains(node)) return true;
+    const auto peer = heard.find(node);
+    return peer != heard.end() && peer->second.points.front().index == local.points.front().index &&
+           peer->second.points.front().hash == local.points.front().hash;
+  });
+}
+
+void ReplicaAuditor::Ask(ReplicaId node) {
+  Question question{site_.first_group.machine().applied(), {}, {}};
+  for (const auto& [group, heard] : unsettled_) {
+    (site_.table().Find(group) != nullptr ? question.listed : question.unlisted).push_back(group);
+  }
+  site_.router.Send(node,
+                    EncodeAuditFrame(AuditFrame::kQuestion, question.table_index, question.listed, question.unlisted));
+}
+
+void ReplicaAuditor::UnsettleAll() {
+  unsettled_.try_emplace(coord::kFleetGroup);
+  for (const auto& [group, copy] : copies_.all()) unsettled_.try_emplace(group);
+}
+
+void ReplicaAuditor::OnLinkUp(ReplicaId node) {
+  OnLinkDown(node);
+  UnsettleAll();
+  Ask(node);
+}
+
+void ReplicaAuditor::OnLinkDown(ReplicaId node) {
+  peers_.erase(node);
+  site_.quarantined_nodes.erase(node);
+  for (auto& [group, heard] : unsettled_) {
+    if (heard.erase(node) != 0 && differing_.contains(group)) Compare(group, heard);
+  }
+}
+
+// While the node replays its log, the table can gain the rows of spaces that have been deleted since.
+void ReplicaAuditor::OnTableChanged() {
+  if (!site_.TableIsOfThisLife()) UnsettleAll();
+}
+
+void ReplicaAuditor::OnCopyEnds(Copy& copy) {
+  unsettled_.erase(copy.spec().group);
+  differing_.erase(copy.spec().group);
+}
+
+// ---- answering
+
+void ReplicaAuditor::OnFrame(ReplicaId node, Bytes body) {
+  if (peers_.insert(node).second) UnsettleAll();
+  coord::BodyReader in(body);
+  const auto kind = static_cast<AuditFrame>(in.Get8());
+  if (Question question; kind == AuditFrame::kQuestion) {
+    if (!DecodeAuditFields(&in, &question.table_index, &question.listed, &question.unlisted)) return;
+    if (question.listed.size() + question.unlisted.size() > 2 * coord::kSpacesMax) return;
+    const Answer answer = AnswerTo(question);
+    site_.router.Send(node, EncodeAuditFrame(AuditFrame::kAnswer, answer.build, answer.replicas, answer.deleted));
+  } else if (Answer answer; kind == AuditFrame::kAnswer) {
+    if (DecodeAuditFields(&in, &answer.build, &answer.replicas, &answer.deleted)) OnAnswer(node, std::move(answer));
+  }
+}
+
+ReplicaAuditor::Answer ReplicaAuditor::AnswerTo(const Question& question) const {
+  const auto audited = [this](GroupId group, ReplicaId replica, bool quarantined) {
+    return AuditedReplica{group, replica, quarantined ? LocalHashes().points : HashesOf(group).points};
+  };
+  Answer answer{build_, {}, {}};
+  for (const std::vector<GroupId>* groups : {&question.listed, &question.unlisted}) {
+    for (const GroupId group : *groups) {
+      if (group == coord::kFleetGroup) {
+        answer.replicas.push_back(audited(group, site_.self, site_.first_group.group().quarantined()));
+      } else if (const Copy* copy = copies_.Find(group)) {
+        answer.replicas.push_back(audited(group, copy->spec().self, copy->withdrawal() == Copy::Withdrawal::kDiverged));
+      }
+    }
+  }
+  // Group ids are never reused. So if a table that is at least as new as the sender's lacks a row, it was deleted.
+  const bool trusted = !site_.first_group.group().quarantined() && !differing_.contains(coord::kFleetGroup);
+  if (!trusted || site_.first_group.machine().applied() < question.table_index) return answer;
+  for (const GroupId group : question.listed) {
+    const coord::Space* row = site_.table().Find(group);
+    if (row == nullptr || row->phase == coord::Space::Phase::kForced) answer.deleted.push_back(group);
+  }
+  return answer;
+}
+
+// ---- comparing
+
+void ReplicaAuditor::OnAnswer(ReplicaId node, Answer answer) {
+  for (const GroupId group : answer.deleted) copies_.Withdraw(group, Copy::Withdrawal::kDeleted);
+  for (AuditedReplica& replica : answer.replicas) {
+    if (replica.group == coord::kFleetGroup) {
+      site_.quarantined_nodes.erase(node);
+      if (replica.points.empty()) site_.quarantined_nodes.insert(node);
+    }
+    const auto audit = unsettled_.find(replica.group);
+    if (audit == unsettled_.end()) continue;
+    if (replica.points.empty() || replica.points.size() > kAuditPointsMax) {
+      audit->second.erase(node);
+    } else {
+      audit->second[node] = {replica.replica, answer.build == build_, std::move(replica.points)};
+    }
+    Compare(replica.group, audit->second);
+  }
+}
+
+void ReplicaAuditor::Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& heard) {
+  const HashComparison comparison = CompareHashes(HashesOf(group), heard);
+  if (group == coord::kFleetGroup) system_group_agreed_ = std::max(system_group_agreed_, comparison.agreed);
+  if (comparison.different.empty()) {
+    differing_.erase(group);
+    return;
+  }
+  differing_[group] = comparison;
+  if (comparison.outvoted) on_outvoted_(group, comparison);
+}
+
+}  // namespace quorate::fleet

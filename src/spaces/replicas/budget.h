@@ -1,0 +1,51 @@
+// Budget: what all copies of a node take together. Each has bounds of its own, and the sum of those is far too much.
+//   backlog  over the node's bound the largest are flushed; over twice that, they take no proposals meanwhile
+//   cache    small spaces get what they hold, the others share the rest, the busy ones first
+//   log      who keeps old segments alive is flushed and lets them go
+//
+// Owned by Fleet. Thread rule: the home thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+
+#include "spaces/replicas/copies.h"
+
+namespace quorate::fleet {
+
+class Budget final : private CopiesObserver {
+ public:
+  Budget(Site& site, Copies& copies);
+  ~Budget() override { copies_.StopObserving(this); }
+  Budget(const Budget&) = delete;
+  Budget& operator=(const Budget&) = delete;
+
+  void Tick();  // about every 100 ms
+
+ private:
+  void OnCopyBegun(Copy& copy) override;
+  void OnApplied(Copy&) override { written_ = true; }
+  void OnStirred(Copy& copy) override { lively_.insert(copy.spec().group); }
+  void OnReport(Copy& copy) override;
+  void OnCopyEnds(Copy& copy) override;
+  void Measure();
+  void BoundBacklog();
+  void DivideCache();
+  void Flush(GroupId group, bool release);
+  void OnFlushed(GroupId group, bool release);
+  void Tell(GroupId group, std::function<void(host::GroupHost&)> task) const;
+
+  Site& site_;
+  Copies& copies_;
+  std::uint64_t ticks_ = 0;
+  bool written_ = false;      // since the backlog was last found within its bound
+  bool divided_ = false;      // the cache, and all have slept since
+  std::set<GroupId> lively_;  // those that sleep are not looked at
+  std::set<GroupId> flushing_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet

@@ -1,0 +1,265 @@
+#include "spaces/replicas/copies.h"
+
+#include <utility>
+
+#include "base/bug.h"
+#include "base/log.h"
+#include "replica/snapshot_directory.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kDropAgainNs = 1'000'000'000;
+
+}  // namespace
+
+template <class Task>
+auto Copies::WhileRunning(Task task) {
+  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](const auto&... told) {
+    if (!alive.expired()) task(told...);
+  };
+}
+
+Copies::Copies(Site& site) : site_(site) {
+  site_.router.Listen(Channel::kCopies, this);
+}
+
+Copies::~Copies() {
+  site_.router.Listen(Channel::kCopies, nullptr);
+}
+
+Status Copies::Open() {
+  const std::map<GroupId, Bytes> begun = site_.node.log.groups();
+  for (const auto& [group, encoded] : begun) {
+    const std::optional<CopySpec> spec = DecodeCopySpec(encoded);
+    if (!spec || spec->group != group) {
+      return Status::DataLoss("what the log says of group " + std::to_string(group.value) + " is of a newer format");
+    }
+    Run(*spec);
+  }
+  for (const GroupId group : site_.store.groups()) {
+    if (group != coord::kFleetGroup && !begun.contains(group)) DropRows(group);
+  }
+  return Status::Ok();
+}
+
+Copy* Copies::Find(GroupId group) const {
+  const auto found = running_.find(group);
+  return found == running_.end() ? nullptr : found->second.get();
+}
+
+void Copies::Withdraw(GroupId group, Copy::Withdrawal why) {
+  Copy* copy = Find(group);
+  if (copy == nullptr || copy->withdrawal() >= why) return;
+  copy->strand().Recall();
+  copy->Withdraw(why);
+  for (CopiesObserver* observer : observers_) observer->OnWithdrawn(*copy);
+}
+
+// ---- following the table
+
+void Copies::Look() {
+  const Seen now{site_.table().changes(), site_.first_group.machine().feature_level(), site_.TableIsOfThisLife()};
+  if ((now == seen_ && !look_again_) || alive_ == nullptr) return;
+  const Seen before = std::exchange(seen_, now);
+  look_again_ = false;
+  for (auto& [group, version] : followed_) {
+    const coord::Space* space = site_.table().Find(group);
+    if (space == nullptr) continue;
+    if (std::exchange(version, space->version) != space->version || now.level != before.level) {
+      Find(group)->Follow(*space);
+    }
+  }
+  if (now.of_this_life || QUORATE_BUG(fleet_copy_returns_under_its_id)) Follow();
+  if (now == before) return;
+  for (CopiesObserver* observer : observers_) observer->OnTableChanged();
+}
+
+bool Copies::IsPlaced(const CopySpec& spec) const {
+  const coord::Space* space = site_.table().Find(spec.group);
+  if (space == nullptr || space->phase == coord::Space::Phase::kForced) return false;
+  return coord::CopyOn(site_.self, space->wanted) == spec.self ||
+         (coord::CopyOn(site_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
+}
+
+void Copies::Follow() {
+  std::vector<GroupId> over;
+  for (const auto& [group, copy] : running_) {
+    if (!IsPlaced(copy->spec())) over.push_back(group);
+  }
+  for (const auto& [group, broken] : broken_) {
+    if (busy_.contains(group)) continue;
+    if (!IsPlaced(broken.spec)) {
+      over.push_back(group);
+    } else if (broken.why.code() == StatusCode::kDataLoss) {
+      Renounce(broken.spec);
+    }
+  }
+  for (const GroupId group : over) End(group);
+
+  for (const auto& [group, space] : site_.table().all()) {
+    if (running_.contains(group) || broken_.contains(group) || busy_.contains(group)) continue;
+    // Also one that is leaving before it ever began: the group may need its vote to let it go.
+    const ReplicaId own = coord::CopyOn(site_.self, space.placed());
+    if (!own) continue;
+    if (space.phase == coord::Space::Phase::kForced || space.phase == coord::Space::Phase::kPlanted) {
+      SignOff(space, own);  // who planted it was an earlier life
+    } else {
+      Begin(SpecOf(space, own));
+    }
+  }
+}
+
+void Copies::Finished(GroupId group) {
+  busy_.erase(group);
+  look_again_ = true;
+}
+
+void Copies::Begin(const CopySpec& spec) {
+  busy_.insert(spec.group);
+  site_.node.log.Begin(spec.group, EncodeCopySpec(spec), WhileRunning([this, spec] {
+                         Finished(spec.group);
+                         Run(spec);
+                       }));
+}
+
+void Copies::Plant(const CopySpec& spec, consensus::SnapshotMeta state) {
+  if (alive_ == nullptr) return;
+  consensus::WriteBatch batch;
+  batch.seq = PersistSeq(1);
+  batch.sync = false;  // it goes with the next record
+  batch.ops = {consensus::InstallSnapshot{std::move(state)}};
+  site_.node.log.Submit(spec.group, std::move(batch), [] {});
+  Begin(spec);
+}
+
+void Copies::Run(const CopySpec& spec) {
+  const auto applied = [this](Copy& copy) {
+    if (!ending_.contains(copy.spec().group)) TellApplied(copy);
+  };
+  const auto stirred = [this](Copy& copy) {
+    for (CopiesObserver* observer : observers_) observer->OnStirred(copy);
+  };
+  const auto damaged = [this, group = spec.group](const Status& why) {
+    site_.node.executor.Post(WhileRunning([this, group, why] {
+      if (const Copy* copy = Find(group)) Break(copy->spec(), why);
+    }));
+  };
+  Result<std::unique_ptr<Copy>> opened = Copy::Open(site_, spec, {applied, stirred, damaged});
+  if (!opened.ok()) return Break(spec, opened.status());
+  Copy& copy = *(running_[spec.group] = *std::move(opened));
+  followed_[spec.group] = 0;
+  if (const coord::Space* space = site_.table().Find(spec.group)) copy.Follow(*space);
+  for (CopiesObserver* observer : observers_) observer->OnCopyBegun(copy);
+}
+
+void Copies::TellApplied(Copy& copy) {
+  for (CopiesObserver* observer : observers_) observer->OnApplied(copy);
+}
+
+void Copies::OnReport(GroupId group, const Copy::Figures& figures) {
+  Copy& copy = *running_.at(group);
+  copy.OnReport(figures);
+  for (CopiesObserver* observer : observers_) observer->OnReport(copy);
+}
+
+void Copies::Break(const CopySpec& spec, const Status& why) {
+  LogError("the copy of space " + spec.name + " does not open: " + why.message());
+  if (running_.contains(spec.group)) End(spec.group);
+  broken_[spec.group] = {spec, why};
+}
+
+// Once the others can do without it. The space then has a copy too few, and the keeper places one.
+void Copies::Renounce(const CopySpec& spec) {
+  coord::Space space = *site_.table().Find(spec.group);
+  const auto others =
+      std::ranges::count_if(space.voters, [this](ReplicaId voter) { return site_.router.Hears(voter); });
+  if (space.phase != coord::Space::Phase::kServing || 2 * others <= std::ssize(space.voters)) return;
+  if (std::erase(space.wanted, spec.self) == 0 || space.wanted.empty()) return;
+  space.leaving.insert(std::ranges::upper_bound(space.leaving, spec.self), spec.self);
+  ++space.generation;
+  busy_.insert(spec.group);
+  site_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { Finished(group); }));
+}
+
+void Copies::End(GroupId group) {
+  busy_.insert(group);
+  if (broken_.erase(group) != 0) return Forget(group);
+  Copy& copy = *ending_.insert(running_.extract(group)).position->second;
+  copy.strand().Recall();
+  followed_.erase(group);
+  for (CopiesObserver* observer : observers_) observer->OnCopyEnds(copy);
+  copy.links().Cut();
+  copy.host().group().Abandon();
+  const coord::Space* space = site_.table().Find(group);
+  const bool forced = space != nullptr && space->phase == coord::Space::Phase::kForced;
+  if (forced || copy.host().machine().spaces().charter().closed) copy.KeepLast([](const Status&) {});
+  Linger(group);
+}
+
+void Copies::Linger(GroupId group) {
+  site_.node.executor.After(site_.options.linger_ns, WhileRunning([this, group] {
+                              Copy& copy = *ending_.at(group);
+                              if (copy.keeping()) return Linger(group);
+                              copy.host().group().Abandon();
+                              ending_.erase(group);
+                              broken_.contains(group) ? Finished(group) : Forget(group);
+                            }));
+}
+
+void Copies::Forget(GroupId group) {
+  site_.node.log.End(group, WhileRunning([this, group] { DropRows(group); }));
+}
+
+// A later copy of the space begins only then: it must find nothing.
+void Copies::DropRows(GroupId group) {
+  if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return Finished(group);
+  busy_.insert(group);
+  replica::RemoveSnapshots(site_.node.disk, group);
+  site_.store.Drop(group, WhileRunning([this, group](const Status& status) {
+                     if (status.ok()) return Finished(group);
+                     site_.node.executor.After(kDropAgainNs, WhileRunning([this, group] { DropRows(group); }));
+                   }));
+}
+
+// This node has nothing of it, and never will.
+void Copies::SignOff(coord::Space space, ReplicaId copy) {
+  const GroupId group = space.group;
+  busy_.insert(group);
+  std::erase(space.wanted, copy);
+  std::erase(space.leaving, copy);
+  const Done done = WhileRunning([this, group](const Status&) { Finished(group); });
+  space.placed().empty() ? site_.Erase(space, done) : site_.Put(std::move(space), done);
+}
+
+void Copies::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
+  alive_.reset();
+  const auto left = std::make_shared<std::size_t>(running_.size() + 1);
+  const auto one_less = [left, done = std::move(done)](const Status&) {
+    if (--*left == 0) done();
+  };
+  for (const auto& [group, copy] : running_) {
+    kept_to_stop_.push_back(copy->strand().Keep());
+    copy->host().Stop(timeout_ns, one_less);
+  }
+  one_less({});
+}
+
+// ---- links. All copies were recalled before one changed
+
+void Copies::OnFrame(ReplicaId node, Bytes body) {
+  std::optional<CopyFrame> frame = DecodeCopyFrame(node, site_.self, body);
+  if (Copy* copy = frame ? Find(frame->group) : nullptr) copy->links().Deliver(*std::move(frame));
+}
+
+void Copies::OnLinkUp(ReplicaId node) {
+  look_again_ = look_again_ || !broken_.empty();
+  for (const auto& [group, copy] : running_) copy->links().Review(node);
+}
+
+void Copies::OnSilent(ReplicaId node) {
+  if (QUORATE_BUG(fleet_sleeps_without_its_leader)) return;
+  for (const auto& [group, copy] : running_) copy->OnSilent(node);
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,113 @@
+// Copies: those of this node. They begin and end as the fleet's table says, and a start finds them in the log.
+//
+// Owned by Fleet. Thread rule: the home thread.
+//
+// Invariants:
+//  1. A copy runs only between its durable "group begins" and "group is gone". Its rows go after that.
+//  2. Nothing begins or ends by a table of the past (Site::TableIsOfThisLife). So a copy that has ended never begins
+//     again under its id.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "spaces/replicas/copy.h"
+#include "spaces/replicas/site.h"
+
+namespace quorate::fleet {
+
+class CopiesObserver {
+ public:
+  virtual ~CopiesObserver() = default;
+  virtual void OnTableChanged() {}
+  virtual void OnCopyBegun(Copy&) {}
+  // After its turn's events, before the answers; not while it is lent, but when it is back.
+  virtual void OnApplied(Copy&) {}
+  virtual void OnStirred(Copy&) {}
+  virtual void OnReport(Copy&) {}  // of one that is lent
+  // The replica still runs, but must never serve a client again.
+  virtual void OnWithdrawn(Copy&) {}
+  // Find knows it no more. Its proposals, barriers and reads are still answered; all else is to be let go now.
+  virtual void OnCopyEnds(Copy&) {}
+};
+
+class Copies final : private ChannelListener {
+ public:
+  explicit Copies(Site& site);
+  ~Copies() override;
+  Copies(const Copies&) = delete;
+  Copies& operator=(const Copies&) = delete;
+
+  Status Open();  // blocks
+  void Look();    // at the table; cheap while that is as before
+  // As host::GroupHost's, for all.
+  void Stop(std::uint64_t timeout_ns, std::function<void()> done);
+
+  void Observe(CopiesObserver* observer) { observers_.push_back(observer); }
+  void StopObserving(CopiesObserver* observer) { std::erase(observers_, observer); }
+
+  // ---- for Nursery. Between Reserve and one of the others, the group's rows are the caller's
+  void Reserve(GroupId group) { busy_.insert(group); }
+  void Unreserve(GroupId group) { DropRows(group); }
+  void Plant(const CopySpec& spec, consensus::SnapshotMeta state);  // it begins with what the store has
+
+  // ---- for Lender
+  void TellApplied(Copy& copy);
+  void OnReport(GroupId group, const Copy::Figures& figures);
+
+  // Makes the local replica, if there is one, stop serving clients. They are sent to other replicas.
+  void Withdraw(GroupId group, Copy::Withdrawal why);
+
+  Copy* Find(GroupId group) const;  // it may be lent
+  const std::map<GroupId, std::unique_ptr<Copy>>& all() const { return running_; }
+  // Those that did not open, or are damaged. The node serves the others.
+  struct Broken {
+    CopySpec spec;
+    Status why;
+  };
+  const std::map<GroupId, Broken>& broken() const { return broken_; }
+
+ private:
+  void OnFrame(ReplicaId node, Bytes body) override;
+  void OnLinkUp(ReplicaId node) override;
+  void OnLinkDown(ReplicaId node) override { OnLinkUp(node); }
+  void OnLinkRefused(ReplicaId node) override { OnLinkUp(node); }
+  void OnSilent(ReplicaId node) override;
+
+  void Follow();
+  bool IsPlaced(const CopySpec& spec) const;
+  void Begin(const CopySpec& spec);
+  void Run(const CopySpec& spec);
+  void Break(const CopySpec& spec, const Status& why);
+  void Renounce(const CopySpec& spec);
+  void End(GroupId group);
+  void Linger(GroupId group);
+  void Forget(GroupId group);
+  void DropRows(GroupId group);
+  void SignOff(coord::Space space, ReplicaId copy);
+  void Finished(GroupId group);
+  // Does nothing once this is gone, or stops.
+  template <class Task>
+  auto WhileRunning(Task task);
+
+  Site& site_;
+  std::map<GroupId, std::unique_ptr<Copy>> running_;
+  std::map<GroupId, std::unique_ptr<Copy>> ending_;
+  std::map<GroupId, Broken> broken_;
+  std::set<GroupId> busy_;  // on their way in or out
+  std::vector<CopiesObserver*> observers_;
+  struct Seen {
+    std::uint64_t changes = 0;
+    std::uint32_t level = 0;
+    bool of_this_life = false;
+    friend bool operator==(const Seen&, const Seen&) = default;
+  } seen_;
+  std::map<GroupId, std::uint64_t> followed_;  // the version of its row that each running copy was shown
+  bool look_again_ = false;
+  std::vector<std::shared_ptr<const void>> kept_to_stop_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+}  // namespace quorate::fleet

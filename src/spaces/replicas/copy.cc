@@ -1,0 +1,265 @@
+#include "spaces/replicas/copy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/bug.h"
+#include "consensus/quorum/quorum.h"
+#include "coord/auth/auth.h"
+#include "coord/errors.h"
+#include "coord/znode/tree.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kFreshNs = 1'000'000'000;
+constexpr std::uint64_t kLoadSeconds = 8;  // of which the load is the moving average
+
+}  // namespace
+
+Result<std::unique_ptr<Copy>> Copy::Open(Site& site, CopySpec spec, Sinks sinks) {
+  std::unique_ptr<Copy> copy(new Copy(site, std::move(spec)));
+  RETURN_IF_ERROR(copy->Start(std::move(sinks)));
+  return copy;
+}
+
+Status Copy::Start(Sinks sinks) {
+  const host::NodeServices& node = site_.node;
+  env::Executor& executor = strand_->executor();
+  wal::Journal& log = strand_->movable() ? static_cast<wal::Journal&>(log_) : node.log;
+  Result<std::unique_ptr<store::Engine>> engine =
+      site_.store.OpenOn(executor, spec_.group, node.log.first(spec_.group));
+  if (!engine.ok()) return engine.status();
+  engine_ = *std::move(engine);
+  coord::MachineOptions of_machine = site_.options.machine;
+  of_machine.group = spec_.group;
+  Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(of_machine), *engine_);
+  if (!machine.ok()) return machine.status();
+
+  on_stirred_ = std::move(sinks.on_stirred);
+  host::Surroundings around;
+  around.linked = [this] { return links_.Linked(); };
+  around.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
+    applied_at_ns_ = site_.now_ns();
+    Stir();
+    strand_->lent() ? on_applied_away_() : on_applied(*this);
+  };
+  around.chores = [this] {
+    Stir();
+    MeetMembers();
+    if (!strand_->lent()) steering_->Tick();
+  };
+  around.open_etcd_file = site_.options.open_etcd_file;
+  if (site_.options.observe) around.observe = [this](coord::Machine& own) { return site_.options.observe(spec_, own); };
+  Result<std::unique_ptr<host::GroupHost>> host =
+      host::GroupHost::Start(Options(std::move(sinks.on_damage)), {log, links_, node.disk, executor, node.clock},
+                             std::move(around), *std::move(machine));
+  if (!host.ok()) return host.status();
+  host_ = *std::move(host);
+  steering_.emplace(site_, *this);
+  links_.Start(&host_->group());
+  for (const ReplicaId voter : spec_.voters) links_.Meet(voter);
+  return Status::Ok();
+}
+
+host::HostOptions Copy::Options(Done on_damage) {
+  host::HostOptions options = site_.options.host;
+  options.cluster = ClusterId(spec_.group.value);
+  options.self = {site_.self, spec_.name, {}, {}};
+  replica::GroupOptions& group = options.group;
+  group.group = spec_.group;
+  group.protocol = spec_.protocol;
+  group.core.self = spec_.self;
+  group.core.initial = {spec_.voters, {}, {}};
+  group.core.seed = site_.random.Next();
+  group.hold = [this] { return held_.load(std::memory_order_relaxed); };
+  group.may_sleep = [this] { return !leads() || (!strand_->lent() && HearsAMajority() && !steering_->HasWork()); };
+  group.on_failure = [this, on_damage = std::move(on_damage)](const Status& why) {
+    strand_->GoHome(
+        std::bind_front(why.code() == StatusCode::kDataLoss ? on_damage : site_.options.host.group.on_failure, why));
+  };
+  if (group.on_forgetful) {
+    group.on_forgetful = [this](ReplicaId copy) {
+      strand_->GoHome(std::bind_front(site_.options.host.group.on_forgetful, site_.NodeOf(copy)));
+    };
+  }
+  return options;
+}
+
+void Copy::Stir() {
+  if (!std::exchange(stirred_, true) && !strand_->lent()) on_stirred_(*this);
+}
+
+void Copy::MeetMembers() {
+  for (const ReplicaId member : consensus::AllReplicas(host_->group().membership())) links_.Meet(member);
+}
+
+void Copy::Follow(const coord::Space& space) {
+  strand_->Recall();
+  quota_bytes_ = space.quota_bytes;
+  host_->backend().set_quota_bytes(space.quota_bytes);
+  steering_->Follow(space);
+  for (const auto* copies : {&space.wanted, &space.leaving}) {
+    for (const ReplicaId copy : *copies) links_.Meet(copy);
+  }
+  if (steering_->HasWork() && !QUORATE_BUG(fleet_sleeps_through_a_move)) host_->group().Wake();
+}
+
+bool Copy::HearsAMajority() const {
+  const std::vector<ReplicaId>& voters = host_->group().membership().voters;
+  return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return site_.Hears(voter); }) > std::ssize(voters);
+}
+
+// A leader that still hears a majority has nothing to find out.
+void Copy::OnSilent(ReplicaId node) {
+  replica::Group& group = host_->group();
+  const ReplicaId leader = group.leadership().leader.value_or(ReplicaId());
+  if (coord::SeatOf(leader) == coord::SeatOf(node) || !HearsAMajority()) group.Wake();
+}
+
+bool Copy::votes() const {
+  const consensus::Membership& members = host_->group().membership();
+  if (members.voters.empty()) return std::ranges::binary_search(spec_.voters, spec_.self);  // before its first turn
+  return consensus::IsVoter(members, spec_.self);
+}
+
+bool Copy::serves() const {
+  return votes() && !host_->group().installing() && withdrawal_ == Withdrawal::kNone;
+}
+
+void Copy::Withdraw(Withdrawal why) {
+  withdrawal_ = why;
+  if (why == Withdrawal::kDiverged) host_->group().Quarantine();
+}
+
+bool Copy::leads() const {
+  return host_->group().leadership().role == consensus::Role::kLeader;
+}
+
+coord::ClusterView Copy::view() const {
+  coord::ClusterView view = host_->backend().cluster();
+  view.leader = site_.NodeOf(view.leader);
+  view.self_is_learner = false;
+  return view;
+}
+
+void Copy::MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done) {
+  const ReplicaId to = coord::CopyOn(to_node, host_->group().membership().voters);
+  host_->group().TransferLeadership(to, deadline_ns, [done = std::move(done)](replica::Fate fate) {
+    if (fate == replica::Fate::kApplied) return done({});
+    if (fate == replica::Fate::kNoLeader) return done(coord::errors::NotLeader());
+    done(fate == replica::Fate::kRefused ? coord::errors::BadTransferee() : coord::errors::TransferTimedOut());
+  });
+}
+
+void Copy::WithFreshClock(Done done) {
+  if (site_.now_ns() < applied_at_ns_ + kFreshNs || !host_->machine().HasChores()) return done({});
+  ProposeAsServer(host_->backend(), coord::AdvanceTime{}, std::move(done));
+}
+
+void Copy::KeepLast(Done done) {
+  if (kept_ || keeping_) return done(kept_ ? Status() : Status::Unavailable("it is being saved"));
+  keeping_ = true;
+  site_.options.keep_last(*this, [this, done = std::move(done)](const Status& status) {
+    keeping_ = false;
+    kept_ = status.ok();
+    done(status);
+  });
+}
+
+// ---- lending
+
+bool Copy::IsSteady() const {
+  return serves() && host_->present().now() && !keeping_ && steering_->IsSettled();
+}
+
+void Copy::Lend(env::Executor& reactor, std::function<void()> on_applied) {
+  reported_ = Look();
+  on_applied_away_ = std::move(on_applied);
+  strand_->Lend(reactor);
+}
+
+void Copy::Tell(std::function<void(host::GroupHost&)> task) {
+  strand_->FromHome([this, task = std::move(task), alive = std::weak_ptr(alive_)] {
+    if (!alive.expired()) task(*host_);
+  });
+}
+
+// ---- figures
+
+namespace {
+
+std::uint64_t RequestsIn(const replica::GroupStatus& status) {
+  return status.applied.value + status.read_barriers;
+}
+
+}  // namespace
+
+std::uint64_t RequestsOf(host::GroupHost& host) {
+  return RequestsIn(host.group().status());
+}
+
+Copy::Figures Copy::Look() const {
+  const replica::GroupStatus status = host().group().status();
+  const coord::Machine& machine = host_->machine();
+  return {{.group = spec_.group,
+           .copy = spec_.self,
+           .leads = leads(),
+           .votes = serves(),
+           .asleep = status.asleep,
+           .alarmed = !machine.alarms().empty(),
+           .term = status.leadership.ballot.number,
+           .applied = status.applied,
+           .revision = machine.revision(),
+           .size_bytes = machine.size_bytes(),
+           .trouble = withdrawal_ == Withdrawal::kDiverged ? "its state has diverged; run quorate doctor" : ""},
+          strand_->lent() ? LocalHashesOf(host_->group()) : LocalHashes(),
+          host_->present().now(),
+          machine.backlog_bytes(),
+          RequestsIn(status),
+          reads_,
+          host_->present().once(),
+          machine.auth().enabled(),
+          host_->machine().znodes().tree().HasAcls()};
+}
+
+Copy::Figures Copy::figures() const {
+  Figures figures = strand_->lent() ? reported_ : Look();
+  figures.load = load();
+  return figures;
+}
+
+LocalHashes LocalHashesOf(const replica::Group& group) {
+  const consensus::Membership& members = group.membership();
+  return {group.StateHashes(), members.outgoing.empty() ? members.voters : std::vector<ReplicaId>()};
+}
+
+LocalHashes Copy::hashes() const {
+  return strand_->lent() ? reported_.hashes : LocalHashesOf(host_->group());
+}
+
+std::uint64_t Copy::backlog_bytes() const {
+  return strand_->lent() ? reported_.backlog_bytes : host_->machine().backlog_bytes();
+}
+
+std::uint64_t Copy::requests() const {
+  return strand_->lent() ? reported_.requests + reported_.reads : RequestsOf(*host_) + reads_;
+}
+
+// What it executes to catch up is no load.
+bool Copy::Measure() {
+  const std::uint64_t before = requests_;
+  if (strand_->lent()) {
+    requests_ = reported_.requests;
+  } else if (std::exchange(stirred_, false)) {
+    requests_ = serves() && host_->present().now() ? RequestsOf(*host_) : 0;
+  }
+  load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (before == 0 || requests_ == 0 ? 0 : requests_ - before);
+  return strand_->lent() || load_sum_ != 0;
+}
+
+std::uint64_t Copy::load() const {
+  return load_sum_ / kLoadSeconds;
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,126 @@
+// Copy: one space's replica on this node: its engine, its links, its host, and what it does when it leads.
+//
+// Owned by Copies. Thread rule: its strand, which is at home unless it is lent (remote/lender.h); the last part below
+// is for home wherever the copy is. Who keeps anything of it (a watch, a download, a port) observes Copies, and lets go
+// when it ends.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "spaces/replicas/copy_links.h"
+#include "spaces/replicas/copy_log.h"
+#include "spaces/replicas/copy_spec.h"
+#include "spaces/replicas/hash_comparison.h"
+#include "spaces/replicas/report.h"
+#include "spaces/replicas/site.h"
+#include "spaces/replicas/steering.h"
+
+namespace quorate::fleet {
+
+class Copy {
+ public:
+  // Why a running replica serves no client.
+  enum class Withdrawal : std::uint8_t {
+    kNone,
+    kDeleted,   // A peer knows that the space was deleted, and this node's table does not yet.
+    kDiverged,  // See replica::Group::Quarantine.
+  };
+  struct Sinks {
+    std::function<void(Copy&)> on_applied;  // as host::Surroundings'
+    std::function<void(Copy&)> on_stirred;  // at home, when stirred() becomes true
+    Done on_damage;                         // of this copy's own state
+  };
+  struct Figures : CopyReport {
+    LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
+    bool present = false;
+    std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
+    bool caught_up_once = false, users = false, znode_acls = false;
+  };
+
+  // Blocks while it reads what the store has. REQUIRES that its group has begun in the log.
+  static Result<std::unique_ptr<Copy>> Open(Site& site, CopySpec spec, Sinks sinks);
+
+  host::GroupHost& host() const {
+    CHECK(strand_->IsWithCaller());
+    return *host_;
+  }
+  host::GroupHost& HostOfAHaltedNode() const { return *host_; }  // for the simulator's monitors
+  CopyLinks& links() { return links_; }
+  std::int64_t quota_bytes() const { return quota_bytes_; }
+
+  bool votes() const;   // as far as it knows: it is no newcomer that is still being taught
+  bool serves() const;  // and it is neither loading a snapshot nor withdrawn
+  bool leads() const;
+  // For clients: the cluster is the group, and members are named by their nodes.
+  coord::ClusterView view() const;
+  void MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done);
+  // An idle space logs its clock seldom. Before the time that is left to a lease is told, this has it logged unless
+  // that was done within a second; then `done` is called from inside.
+  void WithFreshClock(Done done);
+  void KeepLast(Done done);  // FleetOptions::keep_last, unless that was done
+  bool keeping() const { return keeping_; }
+  bool stirred() const { return stirred_; }  // it was awake since the last Measure
+  void NoteRead() { ++reads_; }
+  Figures Look() const;   // without its load
+  bool IsSteady() const;  // it needs nothing of home but log and links
+
+  // ---- at home, with the copy there
+  void OnSilent(ReplicaId node);
+  void Withdraw(Withdrawal why);
+  void Lend(env::Executor& reactor, std::function<void()> on_applied);  // which is called in the place of the sink
+
+  // ---- at home. Of one that is lent, the figures are those of its last report
+  const CopySpec& spec() const { return spec_; }
+  edge::Strand& strand() const { return *strand_; }
+  void Follow(const coord::Space& space);                                 // recalls it
+  void Tell(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
+  void Hold(bool held) { held_.store(held, std::memory_order_relaxed); }  // its proposals wait
+  void OnReport(const Figures& figures) { reported_ = figures; }
+  Figures figures() const;
+  LocalHashes hashes() const;
+  Withdrawal withdrawal() const { return withdrawal_; }
+  std::uint64_t size_bytes() const { return strand_->lent() ? reported_.size_bytes : host_->machine().size_bytes(); }
+  std::uint64_t backlog_bytes() const;
+  std::uint64_t requests() const;  // as RequestsOf, and all reads
+  bool Measure();                  // once a second; false: there is no need before it stirs
+  std::uint64_t load() const;      // entries and read barriers a second, lately
+
+ private:
+  Copy(Site& site, CopySpec spec) : site_(site), spec_(std::move(spec)) {}
+  Status Start(Sinks sinks);
+  host::HostOptions Options(Done on_damage);
+  void Stir();
+  void MeetMembers();
+  bool HearsAMajority() const;
+
+  Site& site_;
+  const CopySpec spec_;
+  const std::shared_ptr<edge::Strand> strand_ = site_.StrandOf(spec_.group);
+  CopyLog log_{site_.node.log, *strand_};
+  CopyLinks links_{site_.router, *strand_, spec_.self};
+  std::unique_ptr<store::Engine> engine_;
+  std::unique_ptr<host::GroupHost> host_;
+  std::optional<Steering> steering_;
+  std::function<void(Copy&)> on_stirred_;
+  std::function<void()> on_applied_away_;
+  std::int64_t quota_bytes_ = 0;
+  std::uint64_t applied_at_ns_ = 0, reads_ = 0;
+  std::uint64_t requests_ = 0;  // at the last Measure
+  std::uint64_t load_sum_ = 0;
+  bool stirred_ = true;
+  std::atomic<bool> held_ = false;
+  bool keeping_ = false;
+  bool kept_ = false;
+  Withdrawal withdrawal_ = Withdrawal::kNone;
+  Figures reported_;
+  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+std::uint64_t RequestsOf(host::GroupHost& host);  // entries and read barriers, since its start
+LocalHashes LocalHashesOf(const replica::Group& group);
+
+}  // namespace quorate::fleet

@@ -1,0 +1,66 @@
+#include "spaces/replicas/hash_comparison.h"
+
+#include <gtest/gtest.h>
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kNeverDiverges = UINT64_MAX;
+
+// The points of a replica that has applied `applied` entries, and whose hash is off by `error` from `diverged` on.
+std::vector<replica::HashPoint> PointsOf(std::uint64_t applied, std::uint64_t diverged = kNeverDiverges,
+                                         std::uint64_t error = 1) {
+  const auto point = [=](std::uint64_t index) {
+    return replica::HashPoint{LogIndex(index), index * 1'000 + (index >= diverged ? error : 0)};
+  };
+  replica::HashHistory history;
+  for (std::uint64_t index = 1; index <= applied; ++index) history.Record(point(index));
+  return history.Points(point(applied));
+}
+
+// The local replica has id 1. The peers get the ids from 2 on, and all up to `voters` vote.
+HashComparison CompareWith(std::vector<replica::HashPoint> own, std::uint64_t voters,
+                           const std::vector<std::vector<replica::HashPoint>>& others, bool same_build = true) {
+  LocalHashes local{std::move(own), {}};
+  for (std::uint64_t id = 1; id <= voters; ++id) local.voters.emplace_back(id);
+  std::map<ReplicaId, PeerHashes> peers;
+  for (const auto& points : others) {
+    const ReplicaId id(peers.size() + 2);
+    peers[id] = {id, same_build, points};
+  }
+  return CompareHashes(local, peers);
+}
+
+TEST(HashComparisonTest, ReplicasAtDifferentIndexesShareARecentOne) {
+  for (std::uint64_t ahead = 1; ahead < 700; ahead += 13) {
+    const HashComparison result = CompareWith(PointsOf(5'000), 2, {PointsOf(5'000 + ahead)});
+    EXPECT_GE(result.agreed.value, 5'000 - 4 * ahead) << ahead;
+    EXPECT_TRUE(result.different.empty());
+  }
+}
+
+TEST(HashComparisonTest, MajorityAtDifferentIndexesOutvotesADivergedReplica) {
+  const HashComparison result = CompareWith(PointsOf(900, 100), 3, {PointsOf(890), PointsOf(931)});
+  EXPECT_TRUE(result.outvoted);
+  EXPECT_EQ(result.different, (std::vector{ReplicaId(2), ReplicaId(3)}));
+}
+
+TEST(HashComparisonTest, ReplicaOfTheMajorityOnlyReportsTheDifference) {
+  const HashComparison result = CompareWith(PointsOf(900), 3, {PointsOf(900), PointsOf(900, 100)});
+  EXPECT_FALSE(result.outvoted);
+  EXPECT_EQ(result.different, std::vector{ReplicaId(3)});
+}
+
+TEST(HashComparisonTest, WithoutAMajorityOfAllVotersOnOneBuildNobodyIsOutvoted) {
+  const std::vector<replica::HashPoint> diverged = PointsOf(900, 100), right = PointsOf(900);
+  const auto only_reported = [](const HashComparison& result) { return !result.outvoted && !result.different.empty(); };
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {right}))) << "two voters";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 5, {right, right}))) << "two of five are silent";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 2, {right, right}))) << "a learner does not count";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 3, {right, PointsOf(900, 100, 2)}))) << "three hashes";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 3, {right, right}, false))) << "another build";
+  EXPECT_TRUE(only_reported(CompareWith(diverged, 0, {right, right}))) << "the voters are changing";
+}
+
+}  // namespace
+}  // namespace quorate::fleet

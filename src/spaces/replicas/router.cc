@@ -1,0 +1,120 @@
+#include "spaces/replicas/router.h"
+
+#include <atomic>
+#include <utility>
+
+#include "replica/peer_message.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr char kChannelMark = 'c';  // where the frames of replica/peer_message.h have their version
+constexpr std::size_t kHeadBytes = 2;
+constexpr std::uint64_t kPatientBeats = 5;
+constexpr std::string_view kBusyBody = "b";
+
+}  // namespace
+
+void Router::Start(env::TransportListener& first_group) {
+  first_group_ = &first_group;
+  transport_.Start(this);
+}
+
+void Router::Listen(Channel channel, ChannelListener* listener) {
+  listeners_.erase(channel);
+  if (listener != nullptr) listeners_[channel] = listener;
+}
+
+Writer Router::Frame(Channel channel, std::size_t body_bytes) {
+  Writer frame(kHeadBytes + body_bytes);
+  frame.Put8(kChannelMark);
+  frame.Put8(static_cast<std::uint8_t>(channel));
+  return frame;
+}
+
+// Beats are counted, not time: a node that was itself held up blames nobody. Who talks with this node in group 1
+// hears from it there. Each beat wakes both ends, so with patience enough every other one is left out.
+void Router::Beat() {
+  const std::uint64_t every = silent_after_ >= kPatientBeats ? 2 : 1;
+  for (auto& [seat, peer] : peers_) {
+    if (!peer.link) continue;
+    if (std::exchange(peer.talks, false)) {
+      peer.beats_unsent = 0;
+    } else if (++peer.beats_unsent % every == 0) {
+      Send(peer.node, Frame(Channel::kHeartbeat));
+    }
+    if (++peer.beats_missed != silent_after_) continue;
+    before_change_();
+    peer.silent = true;
+    for (const auto& [channel, listener] : listeners_) listener->OnSilent(peer.node);
+  }
+}
+
+std::string Router::BusyNotice() {
+  return Frame(Channel::kHeartbeat).str() + std::string(kBusyBody);
+}
+
+std::uint64_t Router::BusyNoticesOf(ReplicaId node_or_copy) const {
+  const Peer* peer = Find(node_or_copy);
+  return peer == nullptr ? 0 : std::atomic_ref(peer->busy_notices).load(std::memory_order_relaxed);
+}
+
+const Router::Peer* Router::Find(ReplicaId node_or_copy) const {
+  const auto found = peers_.find(coord::SeatOf(node_or_copy));
+  return found == peers_.end() ? nullptr : &found->second;
+}
+
+LinkId Router::LinkOf(ReplicaId node_or_copy) const {
+  const Peer* peer = Find(node_or_copy);
+  return peer == nullptr ? LinkId() : peer->link;
+}
+
+bool Router::Hears(ReplicaId node_or_copy) const {
+  const Peer* peer = Find(node_or_copy);
+  return peer != nullptr && peer->link && !peer->silent;
+}
+
+void Router::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
+  before_change_();
+  PeerOf(peer) = {peer, link, incarnation};
+  first_group_->OnLinkUp(peer, link, incarnation);
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkUp(peer);
+}
+
+void Router::OnLinkDown(ReplicaId peer, LinkId link) {
+  before_change_();
+  PeerOf(peer) = {peer};
+  first_group_->OnLinkDown(peer, link);
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkDown(peer);
+}
+
+void Router::OnLinkRefused(ReplicaId peer) {
+  first_group_->OnLinkRefused(peer);
+  if (const Peer* known = Find(peer); known != nullptr && known->refused) return;
+  before_change_();
+  PeerOf(peer).refused = true;
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkRefused(peer);
+}
+
+void Router::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
+  Peer& from = PeerOf(peer);
+  from.beats_missed = 0;
+  if (from.silent) {
+    before_change_();
+    from.silent = false;
+  }
+  const std::string_view bytes = frame.view();
+  if (bytes.size() >= kHeadBytes && bytes[0] == kChannelMark) {
+    const auto channel = static_cast<Channel>(bytes[1]);
+    if (channel == Channel::kHeartbeat) {
+      if (bytes.substr(kHeadBytes) == kBusyBody) ++std::atomic_ref(from.busy_notices);
+      return;
+    }
+    const auto found = listeners_.find(channel);
+    if (found != listeners_.end()) return found->second->OnFrame(peer, frame.SliceOf(bytes.substr(kHeadBytes)));
+  }
+  if (replica::GroupOfPeerMessage(bytes) == coord::kFleetGroup) from.talks = true;
+  first_group_->OnFrame(peer, link, std::move(frame));  // which counts what it cannot use
+}
+
+}  // namespace quorate::fleet

@@ -1,0 +1,86 @@
+// Site: what all parts of fleet/ have of their node: its services, group 1, and the table of spaces in it.
+// FleetOptions: what the node's maker says.
+//
+// Owned by Fleet. Thread rule: the home thread. A space that is lent uses its constants, its clock and its router.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+
+#include "base/check.h"
+#include "coord/space/table.h"
+#include "env/random.h"
+#include "host/group_host.h"
+#include "spaces/replicas/offload_options.h"
+#include "spaces/replicas/report.h"
+#include "spaces/replicas/router.h"
+#include "store/engine.h"
+#include "worker/strand.h"
+
+namespace quorate::fleet {
+
+class Copy;
+struct CopySpec;
+using Done = std::function<void(Status)>;
+
+struct FleetOptions {
+  // Times and amounts of every copy, and what the node does when one fails. Who it is, is filled in for each.
+  host::HostOptions host;
+  coord::MachineOptions machine;
+  std::uint64_t cache_bytes = 128 << 20;    // of all copies together
+  std::uint64_t backlog_bytes = 64 << 20;   // the same: applied, and not yet in the store
+  std::uint64_t linger_ns = 3'000'000'000;  // for which a copy that has ended still answers what it was asked before
+  bool has_reactors = false;                // to which spaces may be lent, from Backends::LendTo on
+  LendingOptions lending;
+  host::OpenEtcdFile open_etcd_file;
+  // Saves the state of a deleted space. The copy is there until `done`.
+  std::function<void(Copy& copy, Done done)> keep_last = [](Copy&, const Done& done) { done({}); };
+  // As host::Surroundings::observe.
+  std::function<std::unique_ptr<replica::StateMachine>(const CopySpec&, coord::Machine&)> observe;
+};
+
+// With the bounds of one space among many, which are lower than a lone group's.
+FleetOptions OptionsForSpaces(host::HostOptions of_first_group);
+
+struct Site {
+  const FleetOptions options;
+  const ReplicaId self;  // the node
+  const host::NodeServices node;
+  store::Store& store;
+  env::Random& random;
+  host::GroupHost& first_group;
+  Router router;
+  std::function<void(GroupId, std::function<void(Reports)>)> take_census = nullptr;  // Census::Take
+  std::map<GroupId, std::weak_ptr<edge::Strand>> strands = {};
+  std::size_t strands_swept = 0;               // how many were left then
+  std::set<ReplicaId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
+
+  std::shared_ptr<edge::Strand> StrandOf(GroupId group);  // the one of its copy and its backend
+
+  // As this node has it, which may be behind. Not to be kept.
+  const coord::SpaceTable& table() const {
+    CHECK(!edge::Strand::CallerIsAway());
+    return first_group.machine().spaces();
+  }
+  // The table is no older than anything that this node has ever acted on. After a start it is, until its log was
+  // executed again.
+  bool TableIsOfThisLife() const { return first_group.present().once(); }
+  std::uint64_t now_ns() const { return node.clock.MonotonicNs(); }
+  bool Hears(ReplicaId node_or_copy) const {
+    return coord::SeatOf(node_or_copy) == coord::SeatOf(self) || router.Hears(node_or_copy);
+  }
+  ReplicaId NodeOf(ReplicaId copy) const;  // 0: this node never met it
+
+  // In the server's name. Reason::kFleetChanged: the row is no longer the version that `space` was made from.
+  void Put(coord::Space space, Done done) const;
+  void Erase(const coord::Space& space, Done done) const;
+  void Put(coord::FleetPolicy policy, Done done) const;
+};
+
+// Proposes in the server's name, and tells whether it was executed without a refusal.
+void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done);
+
+}  // namespace quorate::fleet

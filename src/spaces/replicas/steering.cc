@@ -1,0 +1,167 @@
+#include "spaces/replicas/steering.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/bug.h"
+#include "coord/space/rows.h"
+#include "coord/txn/participant.h"
+#include "spaces/replicas/copy.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kSaveAgainNs = 60'000'000'000;  // each try may fill the disk
+constexpr std::uint64_t kRestAfterFailureNs = 500'000'000;
+
+}  // namespace
+
+Steering::Steering(Site& site, Copy& copy)
+    : site_(site), copy_(copy), control_(copy.host().group()), reconfiguration_(copy.spec().self, control_, true) {}
+
+const coord::Charter& Steering::charter() const {
+  return copy_.host().machine().spaces().charter();
+}
+
+const coord::Space* Steering::space() const {
+  return site_.table().Find(copy_.spec().group);
+}
+
+Steering::Step Steering::Next() const {
+  if (!control_.leads()) return Step::kNone;
+  if (copy_.host().machine().feature_level() < site_.first_group.machine().feature_level()) return Step::kLevel;
+  const coord::Space* row = space();
+  if (row != nullptr && row->phase == coord::Space::Phase::kForced) return Step::kNone;
+  const std::uint64_t followed = std::max<std::uint64_t>(charter().generation, 1);
+  if (row != nullptr && row->generation > followed) return Step::kCharter;
+  if (row != nullptr && row->generation < followed && QUORATE_BUG(fleet_follows_older_generation))
+    return Step::kCharter;
+  if (charter().closed) return row != nullptr && row->generation == followed ? Step::kEnd : Step::kNone;
+  if (charter().generation == 0) return Step::kNone;
+  const bool to_report = row != nullptr && row->generation == followed && row->moving();
+  if (to_report && QUORATE_BUG(fleet_reports_before_the_move)) return Step::kReport;
+  if (!MembersAreWanted()) return Step::kMembers;
+  return to_report ? Step::kReport : Step::kNone;
+}
+
+void Steering::Follow(const coord::Space& row) {
+  followed_ = {row.phase == coord::Space::Phase::kServing && !row.moving(), row.generation,
+               site_.first_group.machine().feature_level()};
+}
+
+bool Steering::IsSettled() const {
+  if (awaiting_ || !followed_.quiet || copy_.host().machine().feature_level() < followed_.level) return false;
+  if (charter().closed || followed_.generation != std::max<std::uint64_t>(charter().generation, 1)) return false;
+  return charter().generation == 0 || MembersAreWanted();
+}
+
+bool Steering::MembersAreWanted() const {
+  const consensus::Membership& members = control_.membership();
+  return members.voters == charter().wanted && members.outgoing.empty() && members.learners.empty();
+}
+
+void Steering::Tick() {
+  if (awaiting_ || !copy_.host().present().now() || site_.now_ns() < rest_until_ns_) return;
+  coord::Backend& own = copy_.host().backend();
+  switch (Next()) {
+    case Step::kNone:
+      return reconfiguration_.Tick({});
+    case Step::kLevel:
+      return ProposeAsServer(own, coord::RaiseFeatureLevel{site_.first_group.machine().feature_level(), {}}, Await());
+    case Step::kCharter: {
+      const coord::Charter next{space()->generation, space()->wanted, space()->phase == coord::Space::Phase::kClosing};
+      return ProposeAsServer(own, coord::FollowFleet{coord::RowOf(next)}, Await());
+    }
+    case Step::kMembers:
+      return ChangeMembers();
+    case Step::kReport:
+      return Report();
+    case Step::kEnd:
+      return End();
+  }
+}
+
+void Steering::ChangeMembers() {
+  const std::vector<ReplicaId>& wanted = charter().wanted;
+  const std::vector<ReplicaId>& voters = control_.membership().voters;
+  const auto heard = [this](ReplicaId copy) { return site_.Hears(copy); };
+  const bool suffice =
+      std::ranges::includes(voters, wanted) && 2 * std::ranges::count_if(wanted, heard) > std::ssize(wanted);
+  if (to_load_.generation != charter().generation) to_load_ = {charter().generation, copy_.host().machine().applied()};
+  if (suffice && voters != wanted && !NewcomersHaveLoaded()) return;
+  std::set<ReplicaId> ids(wanted.begin(), wanted.end());
+  if (!suffice && !QUORATE_BUG(fleet_leaves_before_the_newcomer_votes)) ids.insert(voters.begin(), voters.end());
+  std::vector<coord::MemberInfo> table;
+  for (const ReplicaId id : ids) {
+    copy_.links().Meet(id);
+    table.push_back({id, {}, {}, {}, !heard(id)});
+  }
+  reconfiguration_.Tick(table);
+}
+
+// A replica acknowledges a snapshot when it has the file, which may take long to load. The old replicas stay until all
+// newcomers, and a majority of the wanted replicas, have loaded their state. The majority matters when a replica that
+// an earlier change has added is still loading.
+bool Steering::NewcomersHaveLoaded() {
+  if (to_load_.reached || QUORATE_BUG(fleet_leaves_before_the_newcomer_has_loaded)) return true;
+  const std::vector<ReplicaId>& wanted = charter().wanted;
+  std::vector<ReplicaId> newcomers = wanted;
+  if (const coord::Space* row = space()) {
+    std::erase_if(newcomers, [row](ReplicaId copy) { return std::ranges::binary_search(row->voters, copy); });
+  }
+  const GroupId group = copy_.spec().group;
+  site_.take_census(group, [group, wanted, newcomers, index = to_load_.index,
+                            done = Await([this] { to_load_.reached = true; })](Reports reports) {
+    const auto has_loaded = [&](ReplicaId copy) {
+      return std::ranges::any_of(reports[group], [&](const CopyReport& one) {
+        return one.copy == copy && one.applied >= index && one.trouble.empty();
+      });
+    };
+    const bool enough = std::ranges::all_of(newcomers, has_loaded) &&
+                        2 * std::ranges::count_if(wanted, has_loaded) > std::ssize(wanted);
+    done(enough ? Status() : Status::Unavailable("a newcomer has not loaded its state"));
+  });
+  return false;
+}
+
+// That this leader knows of the change is not enough: if it dies, the others must not need those who have left in order
+// to find out. So a majority of them has to hold an entry behind it.
+void Steering::Report() {
+  const std::uint64_t generation = charter().generation;
+  if (sealed_.generation != generation) {
+    return ProposeAsServer(copy_.host().backend(), coord::AdvanceTime{}, Await([this, generation] {
+                             sealed_ = {generation, copy_.host().machine().applied()};
+                           }));
+  }
+  std::size_t holders = 1;
+  for (const auto& [id, peer] : copy_.host().group().progress()) {
+    if (peer.match >= sealed_.index && std::ranges::binary_search(charter().wanted, id)) ++holders;
+  }
+  if (2 * holders <= charter().wanted.size()) return;
+  coord::Space row = *space();
+  row.voters = row.wanted;
+  row.leaving.clear();
+  site_.Put(std::move(row), Await());
+}
+
+void Steering::End() {
+  if (copy_.host().machine().participant().needed() && !QUORATE_BUG(across_deleted_space_leaves_early)) return;
+  rest_until_ns_ = site_.now_ns() + kSaveAgainNs;
+  copy_.KeepLast(Await([this] {
+    rest_until_ns_ = 0;
+    if (Next() == Step::kEnd) site_.Erase(*space(), Await());
+  }));
+}
+
+Done Steering::Await(std::function<void()> then) {
+  awaiting_ = true;
+  return [this, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
+    if (alive.expired()) return;
+    awaiting_ = false;
+    if (status.ok()) return then();
+    rest_until_ns_ = std::max(rest_until_ns_, site_.now_ns() + kRestAfterFailureNs);
+  };
+}
+
+}  // namespace quorate::fleet

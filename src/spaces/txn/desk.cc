@@ -1,0 +1,120 @@
+#include "spaces/txn/desk.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::fleet::across {
+namespace {
+
+constexpr std::size_t kSpacesAtOnce = 128;
+constexpr std::uint64_t kUnusedNs = 120'000 * kMs;  // longer than any request
+
+struct Errands {
+  std::size_t count;
+  std::function<void(std::size_t, Done)> work;
+  Done done;
+  std::size_t begun = 0, ended = 0;
+  Status first = {};
+};
+
+void RunErrand(Desk& desk, const std::shared_ptr<Errands>& all) {
+  if (all->begun == all->count) return;
+  desk.After(0, [&desk, all, number = all->begun++] {
+    all->work(number, [&desk, all](const Status& status) {
+      if (all->first.ok()) all->first = status;
+      ++all->ended == all->count ? all->done(all->first) : RunErrand(desk, all);
+    });
+  });
+}
+
+}  // namespace
+
+template <class Task>
+auto Desk::WhileThere(Task task) {
+  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](auto&&... told) mutable {
+    if (!alive.expired()) task(told...);
+  };
+}
+
+coord::Backend& Desk::BackendOf(GroupId group) {
+  Used& used = used_[group];
+  if (!used.backend) used.backend = spaces_.Find(group);
+  used.lately = true;
+  return *used.backend;
+}
+
+void Desk::LetGoOfUnused() {
+  if (now_ns() < let_go_at_ns_) return;
+  let_go_at_ns_ = now_ns() + kUnusedNs;
+  std::erase_if(used_, [](const auto& one) { return !one.second.lately; });
+  std::erase_if(silent, [this](GroupId group) { return !used_.contains(group); });
+  for (auto& [group, used] : used_) used.lately = false;
+}
+
+void Desk::Propose(GroupId group, const coord::RequestContext& context, coord::Command command, Replied done) {
+  auto told = [done = std::move(done)](Result<coord::CommandOutcome>& outcome) {
+    if (!outcome.ok()) return done(outcome.status());
+    if (!outcome->status.ok()) return done(outcome->status);
+    auto* reply = std::get_if<coord::PartReply>(&outcome->body);
+    done(reply == nullptr ? std::string() : std::move(reply->bytes));
+  };
+  BackendOf(group).Propose(context, std::move(command), WhileThere(std::move(told)));
+}
+
+void Desk::Barrier(GroupId group, std::uint64_t deadline_ns, Done done) {
+  BackendOf(group).ReadBarrier({deadline_ns, {}}, WhileThere(std::move(done)));
+}
+
+void Desk::ReadLocally(GroupId group, const coord::RequestContext& context, coord::Query query, Read done) {
+  BackendOf(group).Read(context, std::move(query), WhileThere(std::move(done)));
+}
+
+void Desk::ReadLatest(GroupId group, const coord::RequestContext& context, coord::Query query, Read done) {
+  Barrier(group, context.deadline_ns,
+          [this, group, context, query = std::move(query), done = std::move(done)](const Status& passed) mutable {
+            if (!passed.ok()) return done(passed);
+            ReadLocally(group, context, std::move(query), std::move(done));
+          });
+}
+
+void Desk::After(std::uint64_t delay_ns, std::function<void()> task) {
+  if (delay_ns == 0) return site.node.executor.Post(WhileThere(std::move(task)));
+  site.node.executor.After(delay_ns, WhileThere(std::move(task)));
+}
+
+void Desk::ForEach(std::size_t count, std::function<void(std::size_t, Done)> work, Done done) {
+  if (count == 0) return After(0, [done = std::move(done)] { done({}); });
+  const auto all = std::make_shared<Errands>(Errands{count, std::move(work), std::move(done)});
+  for (std::size_t i = 0; i < std::min(count, kSpacesAtOnce); ++i) RunErrand(*this, all);
+}
+
+std::string Desk::NameOf(GroupId group) const {
+  if (group == coord::kFleetGroup) return std::string(coord::kDefaultSpace);
+  const coord::Space* space = site.table().Find(group);
+  return space == nullptr ? "(deleted)" : space->name;
+}
+
+bool IsSilence(const Status& status) {
+  return coord::MayHaveHappened(status) ||
+         (status.code() == StatusCode::kUnavailable && coord::ReasonOf(status) != coord::Reason::kHeld);
+}
+
+bool IsDeleted(const Status& status) {
+  return coord::ReasonOf(status) == coord::Reason::kSpaceDeleted;
+}
+
+Status InSpace(const Status& status, const std::string& name) {
+  // Clients know by the whole text when to log in again.
+  if (status.ok() || status.code() == StatusCode::kUnauthenticated ||
+      coord::ReasonOf(status) == coord::Reason::kAuthRevisionOld)
+    return status;
+  return {status.code(), status.message() + " (space " + name + ")", status.reason()};
+}
+
+Result<std::string> BytesOf(const Result<coord::Answer>& answer) {
+  RETURN_IF_ERROR(answer.status());
+  const auto* reply = std::get_if<coord::PartReply>(&answer->body);
+  return reply == nullptr ? std::string() : reply->bytes;
+}
+
+}  // namespace quorate::fleet::across

@@ -1,0 +1,195 @@
+#include "spaces/txn/gate.h"
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "spaces/txn/records.h"
+
+namespace quorate::fleet::across {
+namespace {
+
+constexpr std::uint64_t kDrainLookNs = 20 * kMs;
+// A program with databases need not call Finish. Its keys are then released by a resolver, within a second.
+constexpr std::uint64_t kDrainMs = 1'100;
+constexpr std::uint64_t kRestBetweenDrainsNs = 1'000 * kMs;
+
+// Receives the oldest parts that hold keys in a space, and returns an error if the backup must wait for them.
+using HeldVisitor = std::function<Status(GroupId, const std::vector<Held>&)>;
+
+// Calls `done` with the first error of a read or of `visit`. A deleted space holds nothing.
+void VisitHeld(Desk& desk, const std::set<GroupId>& spaces, std::uint64_t deadline_ns, HeldVisitor visit, Done done) {
+  const auto read = [&desk, groups = std::vector(spaces.begin(), spaces.end()), deadline_ns, visit = std::move(visit)](
+                        std::size_t i, const Done& next) {
+    desk.ReadLatest(groups[i], {deadline_ns, coord::ServerIdentity()}, coord::PartQuery{Encode(Question())},
+                    [&desk, group = groups[i], visit, next](const Result<coord::Answer>& answer) {
+                      Result<std::vector<Held>> held = MessageIn<std::vector<Held>>(BytesOf(answer));
+                      if (IsDeleted(held.status())) held = std::vector<Held>();
+                      next(InSpace(held.ok() ? visit(group, *held) : held.status(), desk.NameOf(group)));
+                    });
+  };
+  desk.ForEach(spaces.size(), read, std::move(done));
+}
+
+Status BackupBlockedBy(const Held& part) {
+  return coord::errors::Make(coord::Reason::kHeld, StatusCode::kFailedPrecondition,
+                             "quorate: the backup is blocked by transaction " + RecordOf(part.terms).id +
+                                 ", which holds keys: see `quorate dtx ls`");
+}
+
+// Waits for the parts that hold keys when it first reads a space. It ignores later parts, so it ends under any load.
+class OldHoldsWait final : public std::enable_shared_from_this<OldHoldsWait> {
+ public:
+  OldHoldsWait(Desk& desk, const std::vector<GroupId>& groups, std::uint64_t limit_ns, Done done)
+      : desk_(desk), limit_ns_(limit_ns), done_(std::move(done)), pending_(groups.begin(), groups.end()) {}
+
+  void Poll() {
+    VisitHeld(desk_, pending_, /*deadline_ns=*/0, std::bind_front(&OldHoldsWait::Note, this),
+              [this, self = shared_from_this()](const Status& status) {
+                if (coord::ReasonOf(status) != coord::Reason::kHeld || desk_.now_ns() >= limit_ns_)
+                  return done_(status);
+                desk_.After(kDrainLookNs, [self] { self->Poll(); });
+              });
+  }
+
+ private:
+  Status Note(GroupId group, const std::vector<Held>& held) {
+    const auto [old, first_read] = old_.try_emplace(group);
+    if (first_read) {
+      for (const Held& part : held) old->second.insert(part.terms.attempt);
+    }
+    if (!held.empty() && old->second.contains(held.front().terms.attempt)) return BackupBlockedBy(held.front());
+    pending_.erase(group);
+    return {};
+  }
+
+  Desk& desk_;
+  const std::uint64_t limit_ns_;
+  const Done done_;
+  std::set<GroupId> pending_;
+  std::map<GroupId, std::set<AttemptId>> old_;
+};
+
+// After the first failure no further gate is closed.
+void SetGates(Desk& desk, const Gate& gate, std::uint64_t closed_ms, Done done) {
+  const auto set = [&desk, gate, closed_ms, failed = std::make_shared<bool>()](std::size_t i, const Done& next) {
+    if (*failed && closed_ms != 0) return next({});
+    const GroupId group = gate.groups[i];
+    desk.Propose(group, {0, coord::ServerIdentity()}, {{}, coord::SetGate{gate.id, closed_ms}},
+                 [&desk, group, failed, next](const Result<std::string>& reply) {
+                   if (reply.ok() || IsDeleted(reply.status())) return next({});
+                   *failed = true;
+                   next(InSpace(reply.status(), desk.NameOf(group)));
+                 });
+  };
+  desk.ForEach(gate.groups.size(), set, std::move(done));
+}
+
+// Rounds of setting gates and looking at what is held. A part that a record decides cannot let go, so it would wait at
+// the gates of its later spaces for as long as those wait for it. They stay open until it has ended. The first space
+// that holds anything is nobody's later one: so they come to rest one after the other.
+class Closing final : public std::enable_shared_from_this<Closing> {
+ public:
+  Closing(Desk& desk, const Gate& gate, std::uint64_t closed_ms, Done done)
+      : desk_(desk),
+        id_(gate.id),
+        closed_ms_(closed_ms),
+        limit_ns_(desk.now_ns() + std::min(closed_ms / 2, kDrainMs + gate.groups.size()) * kMs),
+        done_(std::move(done)),
+        all_(gate.groups.begin(), gate.groups.end()),
+        open_(all_),
+        unsettled_(all_) {}
+
+  void Round() {
+    Gate to_close{id_, {}}, to_open{id_, {}};
+    std::ranges::set_difference(open_, needed_, std::back_inserter(to_close.groups));
+    std::ranges::set_difference(needed_, open_, std::back_inserter(to_open.groups));
+    open_ = std::exchange(needed_, {});
+    unsettled_.insert(open_.begin(), open_.end());
+    SetGates(desk_, to_close, closed_ms_, [this, self = shared_from_this(), to_open](const Status& closed) {
+      if (!closed.ok()) return done_(closed);
+      SetGates(desk_, to_open, 0, [this, self](const Status& opened) { opened.ok() ? Look() : done_(opened); });
+    });
+  }
+
+ private:
+  void Look() {
+    VisitHeld(desk_, unsettled_, desk_.now_ns() + kPatienceNs, std::bind_front(&Closing::Note, this),
+              [this, self = shared_from_this()](const Status& why_not) {
+                if (unsettled_.empty() || (!why_not.ok() && desk_.now_ns() >= limit_ns_)) return done_(why_not);
+                desk_.After(kDrainLookNs, [self] { self->Round(); });
+              });
+  }
+
+  // Ok: it holds nothing.
+  Status Note(GroupId group, const std::vector<Held>& held) {
+    if (held.empty()) {
+      if (!open_.contains(group)) unsettled_.erase(group);
+      return {};
+    }
+    for (const Held& part : held) {
+      for (const GroupId other : part.terms.groups) {
+        if (part.terms.way == Way::kRecord && other > group && all_.contains(other)) needed_.insert(other);
+      }
+    }
+    return BackupBlockedBy(held.front());
+  }
+
+  Desk& desk_;
+  const std::uint64_t id_, closed_ms_, limit_ns_;
+  const Done done_;
+  const std::set<GroupId> all_;
+  std::set<GroupId> open_;
+  std::set<GroupId> unsettled_;  // not yet found empty behind a closed gate
+  std::set<GroupId> needed_;     // open, by what this round has found
+};
+
+struct GateRequest {
+  std::vector<GroupId> groups;
+  std::uint64_t closed_ms = 0;
+  std::uint64_t limit_ns = 0;
+  std::function<void(Result<Gate>)> done;
+};
+
+void WaitThenClose(Desk& desk, const std::shared_ptr<const GateRequest>& request);
+
+// Each try has its own gate id. Otherwise a delayed command of an earlier try could hide that the gate had lapsed.
+void CloseAndDrain(Desk& desk, const std::shared_ptr<const GateRequest>& request) {
+  const Gate gate{desk.site.random.Next(), request->groups};
+  const auto on_drained = [&desk, request, gate](const Status& drained) {
+    if (drained.ok()) return request->done(gate);
+    OpenGate(desk, gate, [&desk, request, drained](const Status&) {
+      if (desk.now_ns() + 2 * kRestBetweenDrainsNs >= request->limit_ns) return request->done(drained);
+      desk.After(kRestBetweenDrainsNs, [&desk, request] { WaitThenClose(desk, request); });
+    });
+  };
+  std::make_shared<Closing>(desk, gate, request->closed_ms, on_drained)->Round();
+}
+
+void WaitThenClose(Desk& desk, const std::shared_ptr<const GateRequest>& request) {
+  const auto close = [&desk, request](const Status& ended) {
+    ended.ok() ? CloseAndDrain(desk, request) : request->done(ended);
+  };
+  std::make_shared<OldHoldsWait>(desk, request->groups, request->limit_ns, close)->Poll();
+}
+
+}  // namespace
+
+void CloseGate(Desk& desk, std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done) {
+  const auto request =
+      std::make_shared<const GateRequest>(GateRequest{std::move(groups), std::max<std::uint64_t>(limits.closed_ms, 1),
+                                                      desk.now_ns() + limits.wait_ms * kMs, std::move(done)});
+  desk.Barrier(coord::kFleetGroup, 0, [&desk, request](const Status& passed) {
+    if (!passed.ok()) return request->done(passed);
+    if (desk.site.first_group.machine().feature_level() < coord::kTransactionsLevel) return request->done(Gate());
+    WaitThenClose(desk, request);
+  });
+}
+
+void OpenGate(Desk& desk, const Gate& gate, Done done) {
+  SetGates(desk, gate, 0, std::move(done));
+}
+
+}  // namespace quorate::fleet::across

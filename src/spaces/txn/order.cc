@@ -1,0 +1,150 @@
+#include "spaces/txn/order.h"
+
+#include <algorithm>
+#include <charconv>
+#include <limits>
+#include <numeric>
+#include <utility>
+
+#include "base/bug.h"
+#include "base/codec.h"
+#include "txn/sql/names.h"
+
+namespace quorate::fleet::across {
+namespace {
+
+constexpr std::uint64_t kUsualLimitNs = 7'000 * kMs;
+constexpr std::uint64_t kLongestLimitNs = 60'000 * kMs;
+constexpr std::uint64_t kMarginNs = 200 * kMs;  // for the client to hear why
+constexpr std::uint64_t kRetryPauseNs = 20 * kMs;
+
+// By names, since a restored space is another group. Not of tokens, which a client may have renewed.
+std::uint64_t DigestOfShare(const Order::Share& share) {
+  const std::string digits = txn::DigestOf(share.space + '/' + share.encoded);
+  std::uint64_t digest = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
+  return (digest ^ digest >> 32) * 0x9e3779b97f4a7c15;  // stirred, or small changes in two parts could cancel out
+}
+
+}  // namespace
+
+Status CheckParts(const std::vector<txn::Part>& parts) {
+  if (parts.empty() || parts.size() > txn::kPartsMax) {
+    return Status::InvalidArgument("quorate: a transaction has 1 to " + std::to_string(txn::kPartsMax) + " spaces");
+  }
+  for (const txn::Part& part : parts) {
+    if (std::ranges::count(parts, part.group, &txn::Part::group) == 1) continue;
+    return Status::InvalidArgument("quorate: the transaction has two parts for space " + part.space);
+  }
+  return {};
+}
+
+std::uint64_t GiveUpTimeNs(const txn::Transaction& transaction, std::uint64_t now_ns) {
+  const std::uint64_t left = transaction.deadline_ns == 0
+                                 ? kUsualLimitNs
+                                 : std::clamp(transaction.deadline_ns, now_ns, now_ns + kLongestLimitNs) - now_ns;
+  return now_ns + left - std::min(kMarginNs, left / 10);
+}
+
+// An earlier request with the same id may have committed.
+Status SpaceDoesNotAnswer(const Status& silence) {
+  return coord::errors::Make(
+      coord::Reason::kNoLeader, StatusCode::kUnavailable,
+      "quorate: a space does not answer, and this try has changed nothing: " + silence.message());
+}
+
+OrderPtr Order::Take(Desk& desk, Outbox& outbox, txn::Transaction transaction, Transactions::Answered done) {
+  auto order = std::make_shared<Order>(Order{desk, outbox, std::move(done), GiveUpTimeNs(transaction, desk.now_ns()),
+                                             transaction.revisions, std::move(transaction.id)});
+  std::vector<txn::Part>& parts = transaction.parts;
+  if (const Status sound = CheckParts(parts); !sound.ok()) {
+    order->Fail(sound);
+    return nullptr;
+  }
+  std::vector<std::size_t> positions(parts.size());
+  std::iota(positions.begin(), positions.end(), 0);
+  std::ranges::sort(positions, {}, [&parts](std::size_t position) { return parts[position].group; });
+  order->shares.reserve(parts.size());
+  for (const std::size_t position : positions) {
+    txn::Part& part = parts[position];
+    order->writes = order->writes || !coord::IsReadOnly(part.request);
+    order->terms.groups.push_back(part.group);
+    Share& share = order->shares.emplace_back(
+        Share{position,
+              std::move(part.space),
+              std::move(part.who),
+              std::move(part.fences),
+              {{}, std::make_shared<const coord::TxnRequest>(std::move(part.request)), std::move(part.unchanged)}});
+    Writer encoded;
+    EncodeBody(share.part, &encoded);
+    share.encoded = std::move(encoded).Take();
+    order->terms.digest += DigestOfShare(share);
+  }
+  order->terms.way = parts.size() == 1                      ? Way::kAlone
+                     : transaction.classic && order->writes ? Way::kClassic
+                                                            : Way::kVotes;
+  order->first_place = FirstPlaceOf(order->terms, transaction.default_last && !QUORATE_BUG(across_default_first));
+  return order;
+}
+
+coord::RequestContext Order::ContextFor(std::size_t place) const {
+  return {terms.way == Way::kAlone ? deadline_ns : std::min(deadline_ns, desk.now_ns() + kPatienceNs),
+          shares[place].who};
+}
+
+void Order::Prepare(std::size_t place, const Terms& with, std::function<void(Result<Vote>)> told) {
+  const Share& share = shares[place];
+  coord::Command command{{}, coord::PreparePart{Encode(with), share.part.request, share.part.unchanged}};
+  command.envelope.fences = share.fences;
+  // `told` keeps this order.
+  desk.Propose(terms.groups[place], ContextFor(place), std::move(command),
+               [this, place, told = std::move(told)](const Result<std::string>& reply) {
+                 Result<Vote> vote = MessageIn<Vote>(reply);
+                 if (!vote.ok()) {
+                   if (IsSilence(vote.status())) desk.silent.insert(terms.groups[place]);
+                   return told(InSpace(vote.status(), shares[place].space));
+                 }
+                 if (writes && !IsCommitted(vote->standing.stage)) vote->revision = 0;
+                 told(std::move(vote));
+               });
+}
+
+void Order::Retry(const Status& why, std::function<void()> again) {
+  const bool passes = IsSilence(why) || coord::ReasonOf(why) == coord::Reason::kHeld;
+  if (!passes || desk.now_ns() + (retries == 0 ? 0 : kMarginNs) >= deadline_ns) return Fail(why);
+  ++desk.counts.retries;
+  desk.After(retries++ == 0 ? 0 : kRetryPauseNs, std::move(again));
+}
+
+void Order::Answer(const std::vector<Vote>& votes) {
+  txn::TransactionAnswer answer{id, true, votes.front().repeated && !in_doubt,
+                                std::vector<txn::PartAnswer>(shares.size())};
+  for (const Vote& vote : votes) answer.succeeded = answer.succeeded && vote.standing.compares_hold;
+  for (std::size_t place = 0; place < votes.size(); ++place) {
+    const Vote& vote = votes[place];
+    const BranchAnswer& branch = answer.succeeded ? vote.first : vote.second;
+    if (branch.code != 0)
+      return Fail(InSpace({static_cast<StatusCode>(branch.code), branch.refusal}, shares[place].space));
+    std::optional<std::vector<coord::ResponseOp>> responses = DecodeResponses(branch.responses, vote.revision);
+    txn::PartAnswer& part = answer.parts[shares[place].position];
+    part = {vote.revision, vote.standing.compares_hold, {}, !responses};
+    if (responses) part.responses = *std::move(responses);
+  }
+  if (terms.way != Way::kRecord)
+    ++(answer.repeated ? desk.counts.repeated : writes ? desk.counts.committed : desk.counts.read_only);
+  std::exchange(done, nullptr)(std::move(answer));
+}
+
+void Order::Fail(const Status& why) {
+  Status told = why;
+  if (in_doubt) {
+    told = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
+                               "quorate: what became of transaction " + id + " is not known yet: " + why.message());
+  } else if (IsSilence(why)) {
+    told = SpaceDoesNotAnswer(why);
+  }
+  ++(in_doubt ? desk.counts.unknown : desk.counts.refused);
+  desk.After(0, [to = std::exchange(done, nullptr), told] { to(told); });
+}
+
+}  // namespace quorate::fleet::across

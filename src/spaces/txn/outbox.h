@@ -1,0 +1,44 @@
+// Outbox: the steps that end attempts, on their way to the spaces. Those for one space go as one command, and if nobody
+// waits for them, together with the node's next Prepares: then they cost no write of their own.
+//
+// Owned by Transactions. Thread rule: the home thread. A step may be taken twice, so it is sent again for a while.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "spaces/txn/desk.h"
+
+namespace quorate::fleet::across {
+
+class Outbox {
+ public:
+  using Told = std::function<void(const Result<Settled>&)>;
+
+  explicit Outbox(Desk& desk) : desk_(desk) {}
+
+  void Send(GroupId group, Step step, bool urgent, Told told);
+  // Goes with other steps, or at a Tick. What gets lost, a resolver makes up for.
+  void Forget(GroupId group, const AttemptId& attempt) { to_forget_[group].push_back(attempt); }
+  void Flush();
+  void Tick();
+
+ private:
+  struct Batch {
+    std::vector<Step> steps;
+    std::vector<Told> told;  // of the first ones
+  };
+  void FlushAfter(std::uint64_t delay_ns, bool* planned);
+  void AddForgotten(GroupId group, Batch* batch);
+  void Propose(GroupId group, const std::shared_ptr<const Batch>& batch, std::uint64_t deadline_ns);
+
+  Desk& desk_;
+  std::map<GroupId, Batch> due_;
+  std::map<GroupId, std::vector<AttemptId>> to_forget_;
+  bool posted_ = false, timed_ = false;
+};
+
+}  // namespace quorate::fleet::across

@@ -1,0 +1,60 @@
+#include "spaces/txn/precheck.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coord/txn/precheck.h"
+#include "spaces/txn/order.h"
+
+namespace quorate::fleet::across {
+namespace {
+
+constexpr std::uint64_t kPrecheckRetryNs = 20 * kMs;
+
+struct PartPrecheck {
+  GroupId group;
+  std::string space;
+  coord::RequestContext context;
+  coord::PartQuery query;
+};
+using PartPrecheckPtr = std::shared_ptr<const PartPrecheck>;
+
+void SendPrecheck(Desk& desk, const PartPrecheckPtr& part, bool after_barrier, const Done& done) {
+  const auto on_answer = [&desk, part, after_barrier, done](const Result<coord::Answer>& answer) {
+    const Status status = answer.status();
+    if (status.ok() || status == coord::errors::NoPartMessage()) return done({});  // An older build leaves it to apply.
+    if (!IsSilence(status))
+      return after_barrier ? done(InSpace(status, part->space)) : SendPrecheck(desk, part, true, done);
+    if (desk.now_ns() + kPrecheckRetryNs >= part->context.deadline_ns) {
+      return done(SpaceDoesNotAnswer(InSpace(status, part->space)));
+    }
+    desk.After(kPrecheckRetryNs, [&desk, part, after_barrier, done] { SendPrecheck(desk, part, after_barrier, done); });
+  };
+  after_barrier ? desk.ReadLatest(part->group, part->context, part->query, on_answer)
+                : desk.ReadLocally(part->group, part->context, part->query, on_answer);
+}
+
+}  // namespace
+
+void PrecheckParts(Desk& desk, const txn::Transaction& transaction, Done done) {
+  const auto finish = [&desk, done = std::move(done)](const Status& status) {
+    if (!status.ok()) ++desk.counts.refused;
+    done(status);
+  };
+  if (const Status valid = CheckParts(transaction.parts); !valid.ok()) return finish(valid);
+  const std::uint64_t deadline_ns = GiveUpTimeNs(transaction, desk.now_ns());
+  std::vector<PartPrecheckPtr> checks;
+  for (const txn::Part& part : transaction.parts) {
+    if (!desk.MayHaveUsers(part.group)) continue;
+    checks.push_back(std::make_shared<const PartPrecheck>(
+        PartPrecheck{part.group, part.space, {deadline_ns, part.who}, PrecheckOf(part.request, part.unchanged)}));
+  }
+  if (checks.empty()) return finish({});
+  desk.ForEach(
+      checks.size(), [&desk, checks](std::size_t i, const Done& next) { SendPrecheck(desk, checks[i], false, next); },
+      finish);
+}
+
+}  // namespace quorate::fleet::across

@@ -1,0 +1,30 @@
+#include "spaces/txn/proceeding.h"
+
+namespace quorate::fleet::across {
+
+void Proceeding::GoOn() {
+  for (const txn::Attempt::Request& request : attempt_.TakeRequests()) Send(request);
+  if ((attempt_.outcome() || attempt_.over()) && !std::exchange(told_outcome_, true)) {
+    OnOutcome(attempt_.outcome().value_or(Stage::kForgotten));
+  }
+  if (attempt_.over() && !std::exchange(told_over_, true)) OnOver();
+}
+
+void Proceeding::Send(const txn::Attempt::Request& request) {
+  using Trouble = txn::Attempt::Trouble;
+  const GroupId group = terms_.groups[request.place];
+  if (request.move.verb == Move::Verb::kPrepare) return Prepare(request);
+  if (request.move.verb == Move::Verb::kForget) return outbox_.Forget(group, terms_.attempt);
+  outbox_.Send(group, {terms_.attempt, request.move}, IsUrgent(),
+               [this, self = shared_from_this(), request](const Result<Settled>& settled) {
+                 if (settled.ok()) {
+                   if (IsCommitted(settled->standing.stage)) OnCommitted(request.place, settled->revision);
+                   attempt_.On(request, settled->standing);
+                 } else {
+                   attempt_.On(request, IsDeleted(settled.status()) ? Trouble::kLost : Trouble::kSilent);
+                 }
+                 GoOn();
+               });
+}
+
+}  // namespace quorate::fleet::across

@@ -1,0 +1,40 @@
+// Proceeding: carries the requests of one txn::Attempt to the spaces, and their answers back.
+//
+// The base of an asker's and of a resolver's. Thread rule: the home thread. It lives as long as an answer is due.
+#pragma once
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "spaces/txn/outbox.h"
+#include "txn/cross_space/attempt.h"
+
+namespace quorate::fleet::across {
+
+class Proceeding : public std::enable_shared_from_this<Proceeding> {
+ public:
+  virtual ~Proceeding() = default;
+  void GoOn();  // at the beginning, and after the attempt was told something
+
+ protected:
+  Proceeding(Outbox& outbox, Terms terms, txn::Attempt attempt)
+      : terms_(std::move(terms)), attempt_(std::move(attempt)), outbox_(outbox) {}
+
+  virtual void Prepare(const txn::Attempt::Request&) {}
+  virtual bool IsUrgent() const { return true; }
+  virtual void OnCommitted(std::size_t /*place*/, Revision) {}
+  virtual void OnOutcome(Stage) {}  // once, before OnOver; kForgotten: it is not known
+  virtual void OnOver() = 0;
+
+  Terms terms_;
+  txn::Attempt attempt_;
+
+ private:
+  void Send(const txn::Attempt::Request& request);
+
+  Outbox& outbox_;
+  bool told_outcome_ = false, told_over_ = false;
+};
+
+}  // namespace quorate::fleet::across

@@ -1,0 +1,153 @@
+#include "spaces/txn/records.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "txn/sql/fields.h"
+
+namespace quorate::fleet::across {
+namespace {
+
+struct Recorded {
+  txn::LedgerIdentity identity;
+  txn::Entry entry;  // kExpired: there is none
+};
+using ToldRecord = std::function<void(const Result<Recorded>&)>;
+
+std::string IdOf(const txn::RecordName& record) {
+  return record.id + "/" + std::to_string(record.attempt);
+}
+
+void ReadRecord(Desk& desk, const txn::RecordName& record, ToldRecord told) {
+  coord::TxnQuery query;
+  for (const txn::KeyRange& range : {txn::Identify(0).next().reads.front(), txn::EntriesOf(record.id)}) {
+    query.txn.success.emplace_back(coord::RangeRequest{range.first, range.end});
+  }
+  desk.ReadLatest(coord::kFleetGroup, desk.AsServer(), std::move(query),
+                  [record, told = std::move(told)](const Result<coord::Answer>& answer) {
+                    if (!answer.ok()) return told(answer.status());
+                    std::vector<txn::StoredValue> found;
+                    for (const coord::ResponseOp& range : std::get<coord::TxnResponse>(answer->body).responses) {
+                      for (const store::KeyValue& kv : std::get<coord::RangeResponse>(range).kvs) {
+                        found.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
+                      }
+                    }
+                    Recorded recorded{txn::ParseIdentity(found).value_or(txn::LedgerIdentity()), {}};
+                    recorded.entry.outcome = txn::Outcome::kExpired;
+                    for (const txn::Entry& entry : txn::ParseEntries(found)) {
+                      if (entry.attempt == record.attempt) recorded.entry = entry;
+                    }
+                    told(recorded);
+                  });
+}
+
+void ReadOrAbortRecord(Desk& desk, const txn::RecordName& record, const ToldRecord& told) {
+  ReadRecord(desk, record, [&desk, record, told](const Result<Recorded>& now) {
+    if (!now.ok() || now->entry.outcome != txn::Outcome::kOpen ||
+        desk.limits.RemainingMs(now->entry, desk.now_ns() / kMs) > 0)
+      return told(now);
+    const txn::Decide abort(now->identity, {.id = record.id,
+                                            .attempt = record.attempt,
+                                            .wanted = txn::Outcome::kAbort,
+                                            .why = "its limit has passed",
+                                            .now_ms = desk.wall_ms()});
+    desk.Propose(coord::kFleetGroup, desk.AsServer(), {{}, RequestOf(abort.next())},
+                 [&desk, record, told](const Result<std::string>&) { ReadRecord(desk, record, told); });
+  });
+}
+
+Status CheckUnderRecord(const Order& order) {
+  for (const Order::Share& share : order.shares) {
+    if (!share.part.request->failure.empty())
+      return Status::InvalidArgument("quorate: with databases, compares that fail abort: there is no `failure`");
+  }
+  // What is held in the ledger's space could keep out the very decision that frees it.
+  if (order.terms.groups.front() != coord::kFleetGroup) return {};
+  return Status::InvalidArgument("quorate: the keys of default go with Decide");
+}
+
+// One space after the other, since none can let go for another's sake.
+void PrepareNext(const OrderPtr& order, const std::shared_ptr<std::vector<Vote>>& votes) {
+  order->Prepare(votes->size(), order->terms, [order, votes](Result<Vote> vote) {
+    if (!vote.ok()) return order->Retry(vote.status(), [order, votes] { PrepareNext(order, votes); });
+    const bool yes = vote->standing.compares_hold && vote->first.code == 0;
+    vote->second.responses = EncodeResponses({});
+    votes->push_back(*std::move(vote));
+    yes && votes->size() < order->shares.size() ? PrepareNext(order, votes) : order->Answer(*votes);
+  });
+}
+
+}  // namespace
+
+coord::TxnRequest RequestOf(const txn::StoreTransaction& asked) {
+  using Is = txn::Guard::Is;
+  using Compare = coord::Compare;
+  coord::TxnRequest request;
+  for (const txn::Guard& guard : asked.guards) {
+    const bool equal = guard.is == Is::kAbsent || guard.is == Is::kUnchanged;
+    request.compares.push_back({equal ? Compare::Result::kEqual : Compare::Result::kGreater,
+                                guard.is == Is::kUnchanged ? Compare::Target::kMod : Compare::Target::kCreate,
+                                guard.key,
+                                {},
+                                guard.revision,
+                                {}});
+  }
+  for (const txn::Write& write : asked.writes) {
+    if (write.value) {
+      request.success.emplace_back(coord::PutRequest{write.key, Bytes(*write.value)});
+    } else {
+      request.success.emplace_back(coord::DeleteRangeRequest{write.key, {}});
+    }
+  }
+  return request;
+}
+
+txn::RecordName RecordOf(const Terms& terms) {
+  const std::size_t slash = terms.id.find('/');
+  if (slash == std::string::npos) return {terms.id, 0};
+  return {terms.id.substr(0, slash),
+          static_cast<std::uint32_t>(txn::Number(std::string_view(terms.id).substr(slash + 1)))};
+}
+
+void PrepareUnder(const txn::RecordName& record, const OrderPtr& order) {
+  if (const Status sound = CheckUnderRecord(*order); !sound.ok()) return order->Fail(sound);
+  ReadRecord(order->desk, record, [record, order](const Result<Recorded>& now) {
+    if (!now.ok()) return order->Retry(now.status(), [record, order] { PrepareUnder(record, order); });
+    if (now->entry.outcome != txn::Outcome::kOpen) {
+      return order->Fail(Status::FailedPrecondition(
+          "quorate: transaction " + record.id + " is not open: " + std::string(txn::OutcomeName(now->entry.outcome))));
+    }
+    order->desk.limits.RemainingMs(now->entry, order->desk.now_ns() / kMs);  // starts the timer
+    Terms& terms = order->terms;
+    terms.attempt = order->desk.NewAttempt();
+    terms.way = Way::kRecord;
+    terms.id = IdOf(record);
+    terms.made_ms = std::max<std::uint64_t>(now->entry.begun_ms, 1);
+    terms.patient = true;
+    PrepareNext(order, std::make_shared<std::vector<Vote>>());
+  });
+}
+
+void FinishUnder(Desk& desk, Outbox& outbox, const txn::RecordName& record, std::vector<GroupId> groups,
+                 std::function<void(Result<txn::Outcome>)> done) {
+  ReadOrAbortRecord(
+      desk, record,
+      [&desk, &outbox, record, groups = std::move(groups), done = std::move(done)](const Result<Recorded>& now) {
+        if (!now.ok()) return done(now.status());
+        const txn::Outcome outcome = now->entry.outcome;
+        const bool decided = outcome == txn::Outcome::kCommit || outcome == txn::Outcome::kAbort;
+        if (!decided && !QUORATE_BUG(across_open_record_taken_for_aborted)) return done(outcome);
+        const Step step{{},
+                        {Move::Verb::kFinish, outcome == txn::Outcome::kCommit ? Stage::kFirst : Stage::kAborted},
+                        IdOf(record)};
+        const auto finish = [&outbox, groups, step](std::size_t i, const Done& finished) {
+          outbox.Send(groups[i], step, true, [finished](const Result<Settled>& settled) {
+            finished(IsDeleted(settled.status()) ? Status() : settled.status());
+          });
+        };
+        desk.ForEach(groups.size(), finish,
+                     [done, outcome](const Status& all) { all.ok() ? done(outcome) : done(all); });
+      });
+}
+
+}  // namespace quorate::fleet::across

@@ -1,0 +1,23 @@
+// Spaces as participants of a transaction with databases. Its record in the ledger (txn/sql/ledger.h) decides, and
+// nothing else: votes are never counted, and never withdrawn. A part is known by the record's name, whoever has
+// prepared it.
+//
+// For Transactions and Resolver. Thread rule: the home thread.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "spaces/txn/order.h"
+
+namespace quorate::fleet::across {
+
+coord::TxnRequest RequestOf(const txn::StoreTransaction& asked);  // its guards and writes
+txn::RecordName RecordOf(const Terms& terms);
+void PrepareUnder(const txn::RecordName& record, const OrderPtr& order);
+// One that is open past its limit is aborted first. One that the ledger does not know is left to a person.
+void FinishUnder(Desk& desk, Outbox& outbox, const txn::RecordName& record, std::vector<GroupId> groups,
+                 std::function<void(Result<txn::Outcome>)> done);
+
+}  // namespace quorate::fleet::across

@@ -1,0 +1,51 @@
+// Resolver: in the spaces that this node leads, asleep or not, it ends the attempts that have been lying there, and has
+// old outcomes forgotten. Copies that rest keep none of those in memory. It looks at no space that has neither.
+//
+// Owned by Transactions. Thread rule: the home thread. Its clock decides only how soon.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <set>
+
+#include "spaces/replicas/copies.h"
+#include "spaces/txn/outbox.h"
+
+namespace quorate::fleet::across {
+
+// Whether there is something for it to do in that space, now or soon. It does nothing in one that is lent.
+bool NeedsResolver(host::GroupHost& host, const env::Clock& clock);
+
+class Resolver final : private CopiesObserver {
+ public:
+  static constexpr std::uint64_t kTickNs = 250 * kMs;
+
+  Resolver(Desk& desk, Outbox& outbox, Copies& copies);
+  ~Resolver() override { copies_.StopObserving(this); }
+  Resolver(const Resolver&) = delete;
+  Resolver& operator=(const Resolver&) = delete;
+
+  void Tick();
+
+ private:
+  using Past = std::deque<LogIndex>;  // what a space had applied at the last ticks, the newest first
+
+  void OnCopyBegun(Copy& copy) override { OnApplied(copy); }
+  void OnApplied(Copy& copy) override { Watch(copy.spec().group, copy.host()); }
+  void OnCopyEnds(Copy& copy) override { copy.host().backend().StopWaiting(); }
+  void Watch(GroupId group, host::GroupHost& host);
+  host::GroupHost* HostOf(GroupId group) const;
+  void Sweep(GroupId group, const Participant& participant, const Past& past);
+  bool IsDue(const Intent& intent, const Past& past) const;
+  void Resolve(GroupId group, const Intent& intent);
+  void ForgetOutcomes(GroupId group, std::uint64_t late_ms);
+
+  Desk& desk_;
+  Outbox& outbox_;
+  Copies& copies_;
+  std::map<GroupId, Past> watched_;
+  std::set<AttemptId> resolving_;
+  std::set<GroupId> forgetting_;
+};
+
+}  // namespace quorate::fleet::across

@@ -1,0 +1,147 @@
+#include "spaces/txn/transactions.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "spaces/manager/fleet.h"
+#include "spaces/replicas/share.h"
+#include "spaces/txn/gate.h"
+#include "spaces/txn/precheck.h"
+#include "spaces/txn/records.h"
+#include "spaces/txn/resolver.h"
+
+namespace quorate::fleet {
+namespace {
+
+constexpr std::uint64_t kOrdersBytesMax = 1 << 30;
+constexpr std::uint64_t kOrderBytes = 64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
+
+// No single one shuts all others out.
+std::uint64_t WeightOfOrder(const across::Order& order, std::uint64_t reads_bytes) {
+  std::uint64_t bytes = kOrderBytes + reads_bytes;
+  for (const across::Order::Share& share : order.shares) bytes += 2 * share.encoded.size();
+  return std::min(bytes, kOrdersBytesMax / 4);
+}
+
+txn::HeldPart DescribeHeld(const across::Desk& desk, GroupId group, const across::Held& held) {
+  const across::Terms& terms = held.terms;
+  const txn::RecordName name = across::RecordOf(terms);
+  txn::HeldPart part{desk.NameOf(group), name.id,       name.attempt, terms.way == across::Way::kClassic,
+                     terms.attempt.node, held.since_ms, {},           {}};
+  for (const GroupId other : terms.groups) part.spaces.push_back(desk.NameOf(other));
+  for (const across::Hold& hold : held.keys) part.keys.push_back({hold.key, hold.end, hold.alone});
+  return part;
+}
+
+}  // namespace
+
+struct Transactions::Parts {
+  using Shares = std::map<std::vector<GroupId>, remote::Share>;
+
+  Parts(Fleet& fleet, coord::Spaces& spaces) : desk(fleet.site(), spaces), resolver(desk, outbox, fleet.copies()) {}
+
+  void TickLater() {
+    desk.After(across::Resolver::kTickNs, [this] {
+      resolver.Tick();
+      outbox.Tick();
+      desk.LetGoOfUnused();
+      TickLater();
+    });
+  }
+
+  // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
+  across::OrderPtr Take(txn::Transaction transaction, Answered done) {
+    const std::uint64_t reads_bytes = transaction.reads_bytes;
+    across::OrderPtr order = across::Order::Take(desk, outbox, std::move(transaction), std::move(done));
+    if (order == nullptr) return nullptr;
+    const std::uint64_t bytes = WeightOfOrder(*order, reads_bytes);
+    const auto share = shares.try_emplace(order->terms.groups, room).first;
+    if (!share->second.Has(bytes)) {
+      Give(share, 0);
+      order->Fail(coord::errors::TooManyRequests());
+      return nullptr;
+    }
+    share->second.Take(bytes);
+    order->done = [this, share, bytes, tell = std::move(order->done)](Result<txn::TransactionAnswer> answer) {
+      Give(share, bytes);
+      tell(std::move(answer));
+    };
+    return order;
+  }
+
+  void Give(Shares::iterator share, std::uint64_t bytes) {
+    share->second.Give(bytes);
+    if (share->second.own() == 0) shares.erase(share);
+  }
+
+  across::Desk desk;
+  across::Outbox outbox{desk};
+  across::Resolver resolver;
+  remote::Pool room{kOrdersBytesMax};  // of the orders without an answer
+  Shares shares;
+};
+
+Transactions::Transactions(Fleet& fleet, coord::Spaces& spaces) : parts_(std::make_unique<Parts>(fleet, spaces)) {
+  parts_->TickLater();
+}
+
+Transactions::~Transactions() = default;
+
+void Transactions::Precheck(const txn::Transaction& transaction, std::function<void(Status)> done) {
+  across::PrecheckParts(parts_->desk, transaction, std::move(done));
+}
+
+void Transactions::Run(txn::Transaction transaction, Answered done) {
+  if (const auto order = parts_->Take(std::move(transaction), std::move(done))) across::Run(order);
+}
+
+void Transactions::Prepare(const txn::RecordName& record, txn::Transaction transaction, Answered done) {
+  transaction.id = record.id;
+  if (const auto order = parts_->Take(std::move(transaction), std::move(done))) across::PrepareUnder(record, order);
+}
+
+void Transactions::Finish(const txn::RecordName& record, std::vector<GroupId> groups,
+                          std::function<void(Result<txn::Outcome>)> done) {
+  across::FinishUnder(parts_->desk, parts_->outbox, record, std::move(groups), std::move(done));
+}
+
+void Transactions::List(std::optional<GroupId> only, std::function<void(txn::HeldParts)> done) {
+  across::Desk& desk = parts_->desk;
+  std::vector<GroupId> groups{only.value_or(coord::kFleetGroup)};
+  for (const auto& [group, space] : desk.site.table().all()) {
+    if (!only && (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kClosing))
+      groups.push_back(group);
+  }
+  const auto all = std::make_shared<txn::HeldParts>();
+  const auto ask = [&desk, groups, all](std::size_t i, const Done& next) {
+    desk.ReadLocally(groups[i], desk.AsServer(), coord::PartQuery{across::Encode(across::Question())},
+                     [&desk, group = groups[i], all, next](const Result<coord::Answer>& answer) {
+                       const auto held = across::MessageIn<std::vector<across::Held>>(across::BytesOf(answer));
+                       if (held.ok()) {
+                         for (const across::Held& one : *held) all->parts.push_back(DescribeHeld(desk, group, one));
+                       } else if (!across::IsDeleted(held.status())) {
+                         all->unheard.push_back(desk.NameOf(group));
+                       }
+                       next({});
+                     });
+  };
+  desk.ForEach(groups.size(), ask, [all, done = std::move(done)](const Status&) {
+    std::ranges::stable_sort(all->parts, {}, &txn::HeldPart::since_ms);
+    done(std::move(*all));
+  });
+}
+
+const TransactionCounts& Transactions::counts() const {
+  return parts_->desk.counts;
+}
+
+void Transactions::CloseGate(std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done) {
+  across::CloseGate(parts_->desk, std::move(groups), limits, std::move(done));
+}
+
+void Transactions::OpenGate(const Gate& gate, std::function<void(Status)> done) {
+  across::OpenGate(parts_->desk, gate, std::move(done));
+}
+
+}  // namespace quorate::fleet
