@@ -58,7 +58,7 @@ fuzz_rest_of(frontend frontend/etcd frontend/etcd/* dtx txn/*)
 fuzz_rest_of(dns frontend/dns)
 fuzz_rest_of(host host host/membership)
 fuzz_rest_of(zookeeper frontend/zookeeper)
-fuzz_rest_of(consul frontend/consul)
+fuzz_rest_of(consul frontend/consul frontend/consul/routes)
 find_library(CRYPT_STATIC libcrypt.a REQUIRED)
 quorate_find_abseil()
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc version.cc)
@@ -73,7 +73,7 @@ set(parsers
     server/directory/data_directory.cc server/restore/space_file.cc
     server/health/cluster_checks.cc server/health/diagnosis.cc server/health/finding.cc server/health/member_checks.cc
     server/health/access.cc server/health/integrity_checks.cc server/health/quorum_checks.cc server/health/vitals.cc
-    server/zookeeper/auth/digest_md5.cc server/zookeeper/auth/jaas.cc server/zookeeper/auth/subject.cc server/zookeeper/properties.cc
+    frontend/sasl/digest_md5.cc server/zookeeper/auth/jaas.cc server/zookeeper/auth/subject.cc server/zookeeper/properties.cc
     server/zookeeper/ensemble/ensemble_settings.cc server/zookeeper/ensemble/java_properties.cc server/zookeeper/ensemble/server_lines.cc
     server/zookeeper/ensemble/zoo_cfg.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)

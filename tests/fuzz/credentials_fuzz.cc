@@ -13,12 +13,12 @@
 #include "env/posix/certificate_chain.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/key_store.h"
+#include "frontend/sasl/hex.h"
+#include "frontend/sasl/mechanisms.h"
 #include "frontend/zookeeper/jute.h"
 #include "fuzz/memory_file.h"
 #include "fuzz/parsers.h"
-#include "server/zookeeper/auth/hex.h"
 #include "server/zookeeper/auth/jaas.h"
-#include "server/zookeeper/auth/mechanisms.h"
 #include "server/zookeeper/auth/subject.h"
 
 namespace quorate::fuzz {

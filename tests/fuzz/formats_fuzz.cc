@@ -10,7 +10,7 @@
 #include "cli/zookeeper/formats.h"
 #include "client/library/lock_wire.h"
 #include "client/library/wire.h"
-#include "frontend/consul/archive.h"
+#include "frontend/consul/routes/archive.h"
 #include "fuzz/memory_file.h"
 #include "fuzz/parsers.h"
 #include "net/ip_address.h"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "coord/consul/indexes.h"
-#include "frontend/consul/prepared.h"
+#include "frontend/consul/routes/prepared.h"
 
 namespace quorate::server::consul {
 namespace {

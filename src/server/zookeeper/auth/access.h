@@ -11,7 +11,7 @@
 
 #include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
-#include "server/zookeeper/auth/mechanisms.h"
+#include "frontend/sasl/mechanisms.h"
 #include "server/zookeeper/properties.h"
 
 namespace quorate::server::zookeeper {

@@ -6,7 +6,7 @@
 #include <array>
 #include <string_view>
 
-#include "server/zookeeper/auth/hex.h"
+#include "frontend/sasl/hex.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -1,7 +1,7 @@
 // The state as a whole: /v1/snapshot, and the route of `quorate import consul`. Both carry operations that import.
-#include "frontend/consul/archive.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/input.h"
+#include "frontend/consul/routes/archive.h"
 
 namespace quorate::frontend::consul {
 namespace {

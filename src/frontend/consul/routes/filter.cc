@@ -1,4 +1,4 @@
-#include "frontend/consul/filter.h"
+#include "frontend/consul/routes/filter.h"
 
 #include <algorithm>
 #include <optional>

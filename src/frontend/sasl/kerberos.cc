@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "env/posix/pem_file.h"
-#include "server/zookeeper/auth/gss.h"
-#include "server/zookeeper/auth/mechanisms.h"
+#include "frontend/sasl/gss.h"
+#include "frontend/sasl/mechanisms.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -5,9 +5,9 @@
 
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/call.h"
-#include "frontend/consul/filter.h"
-#include "frontend/consul/nearness.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/filter.h"
+#include "frontend/consul/routes/nearness.h"
 #include "frontend/consul/show.h"
 
 namespace quorate::frontend::consul {

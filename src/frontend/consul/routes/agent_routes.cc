@@ -4,8 +4,8 @@
 
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/call.h"
-#include "frontend/consul/filter.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/filter.h"
 #include "frontend/consul/show.h"
 
 namespace quorate::frontend::consul {

@@ -1,8 +1,8 @@
 // /v1/query.
 #include "frontend/consul/call.h"
-#include "frontend/consul/nearness.h"
 #include "frontend/consul/parse.h"
-#include "frontend/consul/prepared.h"
+#include "frontend/consul/routes/nearness.h"
+#include "frontend/consul/routes/prepared.h"
 #include "frontend/consul/show.h"
 
 namespace quorate::frontend::consul {

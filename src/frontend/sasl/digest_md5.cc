@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/quantities.h"
+#include "frontend/sasl/hex.h"
+#include "frontend/sasl/mechanisms.h"
 #include "net/header_fields.h"
-#include "server/zookeeper/auth/hex.h"
-#include "server/zookeeper/auth/mechanisms.h"
 
 namespace quorate::server::zookeeper {
 namespace {

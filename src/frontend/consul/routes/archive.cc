@@ -1,4 +1,4 @@
-#include "frontend/consul/archive.h"
+#include "frontend/consul/routes/archive.h"
 
 #include <zlib.h>
 

@@ -1,4 +1,4 @@
-#include "frontend/consul/prepared.h"
+#include "frontend/consul/routes/prepared.h"
 
 #include <algorithm>
 #include <optional>

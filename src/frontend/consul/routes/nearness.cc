@@ -1,4 +1,4 @@
-#include "frontend/consul/nearness.h"
+#include "frontend/consul/routes/nearness.h"
 
 #include <cmath>
 #include <limits>

@@ -1,4 +1,4 @@
-#include "server/zookeeper/auth/gss.h"
+#include "frontend/sasl/gss.h"
 
 #include <dlfcn.h>
 

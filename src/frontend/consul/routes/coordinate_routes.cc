@@ -3,8 +3,8 @@
 #include <charconv>
 
 #include "frontend/consul/call.h"
-#include "frontend/consul/nearness.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/nearness.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "frontend/consul/call.h"
-#include "frontend/consul/nearness.h"
+#include "frontend/consul/routes/nearness.h"
 
 namespace quorate::frontend::consul {
 namespace {
