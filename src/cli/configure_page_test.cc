@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "cli/settings.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli {
 namespace {

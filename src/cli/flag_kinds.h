@@ -5,7 +5,7 @@
 
 #include <optional>
 
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace CLI {
 class App;

@@ -10,7 +10,7 @@
 
 #include "cli/commands.h"
 #include "cli/describe.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli {
 namespace {

@@ -16,7 +16,7 @@
 #include "cli/help.h"
 #include "cli/typed.h"
 #include "cli/words.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "sim/sim_command.h"
 
 namespace quorate::cli {

@@ -8,7 +8,7 @@
 #include "cli/commands.h"
 #include "cli/settings.h"
 #include "cli/typed.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "server/node.h"
 
 namespace quorate::cli {

@@ -8,10 +8,10 @@
 #include <utility>
 
 #include "cli/json.h"
-#include "server/config/config_file.h"
-#include "server/config/secrets.h"
-#include "server/etcd_file/advice.h"
-#include "server/zookeeper/auth/access.h"
+#include "node/config/config_file.h"
+#include "node/config/secrets.h"
+#include "node/config/zookeeper/access.h"
+#include "node/directory/advice.h"
 
 namespace quorate::cli {
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli {
 

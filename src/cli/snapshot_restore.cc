@@ -16,7 +16,7 @@
 #include "cli/json.h"
 #include "cli/snapshot_parts.h"
 #include "cli/start_command.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "server/restore/restore.h"
 #include "server/restore/restore_spaces.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli {
 

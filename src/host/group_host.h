@@ -4,7 +4,7 @@
 //
 // Made by server/node and sim/member. Thread rule: the group's executor thread. Not here, since a node has them once:
 // the log, the links and the table of peers (host/membership/peer_table.h), and a damaged keyspace
-// (server/directory/keyspace.h).
+// (node/directory/keyspace.h).
 #pragma once
 
 #include <cstdint>

@@ -10,7 +10,7 @@
 #include <set>
 
 #include "base/result.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace rocksdb {
 class Env;

@@ -92,7 +92,7 @@ Member& Cluster::MakeMember(ReplicaId id, consensus::Membership initial) {
   return *members_.back();
 }
 
-// As a server that joins (server/membership/join.cc) it is told who the others are now, and takes them for voters.
+// As a server that joins (node/membership/join.cc) it is told who the others are now, and takes them for voters.
 Member& Cluster::AddMember() {
   const ReplicaId id(members_.size() + 1);
   network_.AddHost(id);

@@ -20,8 +20,8 @@
 #include "cut_disk.h"
 #include "cut_file_system.h"
 #include "faulty_transport.h"
+#include "node/config/config.h"
 #include "replica/group.h"
-#include "server/config/config.h"
 #include "server/node.h"
 #include "wal/log.h"
 

@@ -13,7 +13,7 @@ set(decoders
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/websocket.cc
     net/websocket_exchange.cc net/h1_response_parser.cc net/ip_address.cc base/nearest.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
-    server/membership/join_codec.cc server/etcd_file/buckets.cc server/etcd_file/log.cc server/etcd_file/log_records.cc server/etcd_file/pages.cc
+    node/membership/join_codec.cc server/etcd_file/buckets.cc server/etcd_file/log.cc server/etcd_file/log_records.cc server/etcd_file/pages.cc
     server/etcd_file/plan.cc server/etcd_file/reader.cc server/etcd_file/requests.cc server/etcd_file/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
     wal/format.cc wal/segment_scan.cc)
 list(TRANSFORM decoders PREPEND ${CMAKE_SOURCE_DIR}/src/)
@@ -70,12 +70,12 @@ fuzz_rest_of(spaces worker spaces spaces/*)
 set(parsers
     cli/zookeeper/formats.cc cli/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
-    server/directory/data_directory.cc server/restore/space_file.cc
+    node/directory/data_directory.cc server/restore/space_file.cc
     server/health/cluster_checks.cc server/health/diagnosis.cc server/health/finding.cc server/health/member_checks.cc
     server/health/access.cc server/health/integrity_checks.cc server/health/quorum_checks.cc server/health/vitals.cc
-    frontend/sasl/digest_md5.cc server/zookeeper/auth/jaas.cc server/zookeeper/auth/subject.cc server/zookeeper/properties.cc
-    server/zookeeper/ensemble/ensemble_settings.cc server/zookeeper/ensemble/java_properties.cc server/zookeeper/ensemble/server_lines.cc
-    server/zookeeper/ensemble/zoo_cfg.cc)
+    frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/auth/subject.cc node/config/zookeeper/properties.cc
+    node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
+    node/config/zoo_cfg.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)
 file(GENERATE OUTPUT boost_json.cc CONTENT "#include <boost/json/src.hpp>\n")  # the server has it in status/, which is not linked here
 add_library(fuzz_server STATIC ${rest_units} ${parsers} ${CMAKE_CURRENT_BINARY_DIR}/boost_json.cc)

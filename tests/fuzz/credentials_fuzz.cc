@@ -18,7 +18,7 @@
 #include "frontend/zookeeper/jute.h"
 #include "fuzz/memory_file.h"
 #include "fuzz/parsers.h"
-#include "server/zookeeper/auth/jaas.h"
+#include "node/config/zookeeper/jaas.h"
 #include "server/zookeeper/auth/subject.h"
 
 namespace quorate::fuzz {

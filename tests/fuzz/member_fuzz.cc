@@ -221,7 +221,7 @@ class Cluster {
     engine_.emplace(storage_, loop_);
     Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open({}, *engine_);
     if (machine.status().code() ==
-        StatusCode::kDataLoss) {  // as server/directory/keyspace.h: moved aside, and built anew
+        StatusCode::kDataLoss) {  // as node/directory/keyspace.h: moved aside, and built anew
       lost_ = true;
       engine_.reset();
       storage_.Replace({});

@@ -4,9 +4,9 @@
 #include "env/posix/peer_frame.h"
 #include "env/posix/peer_handshake.h"
 #include "fuzz/target.h"
+#include "node/membership/join.h"
 #include "replica/peer_message.h"
 #include "replica/snapshot_message.h"
-#include "server/membership/join.h"
 
 namespace quorate::fuzz {
 namespace {

@@ -14,7 +14,7 @@
 #include <system_error>
 
 #include "cli/doctor/gather.h"
-#include "server/directory/data_directory.h"
+#include "node/directory/data_directory.h"
 #include "server/health/survey.h"
 
 namespace quorate::cli::doctor {

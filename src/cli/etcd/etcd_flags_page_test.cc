@@ -10,7 +10,7 @@
 
 #include "cli/etcd/etcd_help.h"
 #include "cli/etcd/etcd_options.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include "base/version.h"
 #include "cli/etcd/etcd_options.h"
 #include "frontend/etcd/wiring.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli {
 namespace {

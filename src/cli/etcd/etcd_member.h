@@ -8,7 +8,7 @@
 
 #include "base/result.h"
 #include "cli/etcd/etcd_settings.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli {
 

@@ -9,7 +9,7 @@
 #include "cli/kubernetes/api_server.h"
 #include "cli/kubernetes/pod_names.h"
 #include "cli/kubernetes/volume.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli::kubernetes {
 

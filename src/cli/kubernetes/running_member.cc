@@ -8,7 +8,7 @@
 #include "coord/command.h"
 #include "coord/space/table.h"
 #include "host/group_host.h"
-#include "server/membership/join.h"
+#include "node/membership/join.h"
 
 namespace quorate::cli::kubernetes {
 namespace {

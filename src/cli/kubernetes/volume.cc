@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
-#include "server/directory/data_directory.h"
+#include "node/directory/data_directory.h"
 
 namespace quorate::cli::kubernetes {
 

@@ -16,7 +16,7 @@
 #include "base/result.h"
 #include "env/disk.h"
 #include "env/posix/asio_executor.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::cli::kubernetes {
 

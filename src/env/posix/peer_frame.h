@@ -31,7 +31,7 @@ enum class PeerFrameKind : std::uint8_t {
   kConfirm = 3,  // the dialler takes it: the link is up
   kReject = 4,   // the answer to a hello or a welcome that is not acceptable
   kMessage = 5,
-  kJoin = 6,  // instead of a hello: somebody with an empty data directory asks who it is (server/membership/join.h)
+  kJoin = 6,        // instead of a hello: somebody with an empty data directory asks who it is (node/membership/join.h)
   kJoinAnswer = 7,  // and is told; the connection ends here
   // The two that follow are sent only to whose hello says that it knows them (peer_memory.h).
   kPosition = 8,  // how far the sender's log is durable (a varint)

@@ -8,10 +8,10 @@
 #include "frontend/consul/parse.h"
 #include "frontend/consul/request.h"
 #include "net/listener.h"
-#include "server/config/secrets.h"
+#include "node/config/consul_settings.h"
+#include "node/config/secrets.h"
 #include "server/consul/checks/runner.h"
 #include "server/consul/dns/port.h"
-#include "server/consul/settings.h"
 #include "server/metrics/exposition.h"
 #include "store/engine_rocksdb/work_pool.h"
 

@@ -18,7 +18,7 @@
 #include "net/ip_address.h"
 #include "net/reactor.h"
 #include "net/stream.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::server::consul {
 

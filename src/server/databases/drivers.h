@@ -15,7 +15,7 @@
 #include "net/grpc_server.h"
 #include "net/listener.h"
 #include "net/reactor.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "server/databases/drivers_process.h"
 
 namespace quorate::server {

@@ -15,7 +15,7 @@
 #include "frontend/etcd/transactions/transactions_service.h"
 #include "net/listener.h"
 #include "net/reactor.h"
-#include "server/config/secrets.h"
+#include "node/config/secrets.h"
 #include "server/databases/drivers_process.h"
 #include "server/databases/recovery_report.h"
 #include "server/metrics/exposition.h"

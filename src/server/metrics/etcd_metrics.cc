@@ -19,7 +19,7 @@
 #include "env/posix/sync_times.h"
 #include "frontend/etcd/http/http_endpoints.h"
 #include "frontend/etcd/wiring.h"
-#include "server/process/descriptors.h"
+#include "node/process/descriptors.h"
 
 namespace quorate::server {
 namespace {

@@ -6,10 +6,10 @@
 #include "base/log.h"
 #include "coord/auth/auth.h"
 #include "coord/znode/tree.h"
-#include "server/consul/settings.h"
+#include "node/config/consul_settings.h"
+#include "node/config/own_ports.h"
+#include "node/config/zookeeper/settings.h"
 #include "server/ports/http_policy.h"
-#include "server/spaces/own_ports.h"
-#include "server/zookeeper/settings.h"
 
 namespace quorate::server {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "host/group_host.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "server/health/access.h"
 #include "spaces/manager/fleet.h"
 

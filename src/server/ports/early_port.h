@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "env/posix/asio_executor.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "server/ports/front.h"
 
 namespace quorate::server {

@@ -5,7 +5,7 @@
 
 #include "frontend/etcd/http/gateway.h"
 #include "frontend/etcd/http/gateway_call.h"
-#include "server/zookeeper/settings.h"
+#include "node/config/zookeeper/settings.h"
 
 namespace quorate::server {
 namespace {

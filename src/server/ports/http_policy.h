@@ -5,7 +5,7 @@
 #pragma once
 
 #include "net/http_filter.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::server {
 

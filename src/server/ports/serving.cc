@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "base/log.h"
-#include "server/config/secrets.h"
+#include "node/config/secrets.h"
+#include "node/process/cores.h"
 #include "server/metrics/exposition.h"
 #include "server/ports/http_policy.h"
-#include "server/process/cores.h"
 
 namespace quorate::server {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::server {
 

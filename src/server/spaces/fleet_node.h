@@ -3,7 +3,7 @@
 // Made by Node once group 1 runs. Thread rule: the home thread.
 #pragma once
 
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "server/spaces/backup/backups.h"
 #include "server/spaces/integrity.h"
 #include "server/spaces/ledger_scanner.h"

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "server/directory/keyspace.h"
+#include "node/directory/keyspace.h"
 #include "server/health/vitals.h"
 #include "spaces/manager/fleet.h"
 #include "spaces/replicas/auditor.h"

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "coord/space/texts.h"
+#include "node/config/own_ports.h"
 #include "server/spaces/messages.h"
-#include "server/spaces/own_ports.h"
 #include "spaces/placement/balance.h"
 
 namespace quorate::server::spaces {

@@ -6,7 +6,7 @@
 #include <functional>
 #include <string>
 
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "spaces/manager/fleet.h"
 
 namespace quorate::v1 {

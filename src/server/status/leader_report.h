@@ -11,9 +11,9 @@
 
 #include "env/posix/tcp_transport.h"
 #include "host/group_backend.h"
+#include "node/config/config.h"
+#include "node/process/service_manager.h"
 #include "replica/group.h"
-#include "server/config/config.h"
-#include "server/process/service_manager.h"
 #include "server/status/leader_log.h"
 
 namespace quorate::server {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "host/group_backend.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "server/databases/recovery_report.h"
 #include "server/health/pulse.h"
 #include "server/metrics/meter.h"

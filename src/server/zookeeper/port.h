@@ -15,7 +15,7 @@
 #include "host/group_host.h"
 #include "net/reactor.h"
 #include "net/stream.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::server::zookeeper {
 

@@ -16,8 +16,8 @@
 #include "frontend/consul/options.h"
 #include "frontend/consul/request.h"
 #include "net/listener.h"
-#include "server/process/descriptors.h"
-#include "server/process/service_manager.h"
+#include "node/process/descriptors.h"
+#include "node/process/service_manager.h"
 
 namespace quorate::cli::consul {
 namespace {

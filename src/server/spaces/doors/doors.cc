@@ -8,7 +8,7 @@
 #include "frontend/etcd/http/gateway_call.h"
 #include "frontend/etcd/http/query.h"
 #include "net/entrance.h"
-#include "server/config/space_flags.h"
+#include "node/config/space_flags.h"
 #include "server/spaces/doors/room.h"
 
 namespace quorate::server::spaces {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "net/listener.h"
-#include "server/config/config.h"
+#include "node/config/config.h"
 #include "server/spaces/doors/lobby.h"
 #include "spaces/backends.h"
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "server/spaces/own_ports.h"
-#include "server/zookeeper/settings.h"
+#include "node/config/own_ports.h"
+#include "node/config/zookeeper/settings.h"
 
 namespace quorate::server::spaces {
 namespace {

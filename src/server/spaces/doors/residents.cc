@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "server/consul/settings.h"
-#include "server/zookeeper/settings.h"
+#include "node/config/consul_settings.h"
+#include "node/config/zookeeper/settings.h"
 
 namespace quorate::server::spaces {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "server/config/space_flags.h"
+#include "node/config/space_flags.h"
 
 namespace quorate::server::spaces {
 

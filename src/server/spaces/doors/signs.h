@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::server::spaces {
 

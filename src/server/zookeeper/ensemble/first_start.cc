@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/log.h"
-#include "server/membership/join.h"
-#include "server/zookeeper/ensemble/zoo_cfg.h"
-#include "server/zookeeper/settings.h"
+#include "node/config/zoo_cfg.h"
+#include "node/config/zookeeper/settings.h"
+#include "node/membership/join.h"
 
 namespace quorate::server::zookeeper {
 

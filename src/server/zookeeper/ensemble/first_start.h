@@ -4,7 +4,7 @@
 // Called by Node, before the data directory is opened. Thread rule: it blocks, as AskToJoin does.
 #pragma once
 
-#include "server/config/config.h"
+#include "node/config/config.h"
 
 namespace quorate::server::zookeeper {
 

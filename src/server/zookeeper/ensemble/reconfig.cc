@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "base/quantities.h"
-#include "server/zookeeper/ensemble/java_properties.h"
-#include "server/zookeeper/settings.h"
+#include "node/config/zookeeper/java_properties.h"
+#include "node/config/zookeeper/settings.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -8,9 +8,9 @@
 #include "coord/znode/feed.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
-#include "server/membership/join.h"
-#include "server/zookeeper/ensemble/java_properties.h"
-#include "server/zookeeper/settings.h"
+#include "node/config/zookeeper/java_properties.h"
+#include "node/config/zookeeper/settings.h"
+#include "node/membership/join.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -15,7 +15,7 @@
 #include <optional>
 #include <string>
 
-#include "server/zookeeper/ensemble/ensemble_settings.h"
+#include "node/config/zookeeper/ensemble_settings.h"
 #include "server/zookeeper/port.h"
 
 namespace quorate::server::zookeeper {

@@ -11,7 +11,7 @@
 
 #include "base/version.h"
 #include "host/membership/group_control.h"
-#include "server/directory/keyspace.h"
+#include "node/directory/keyspace.h"
 
 namespace quorate::server::zookeeper {
 namespace {

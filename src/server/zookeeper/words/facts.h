@@ -13,8 +13,8 @@
 
 #include "coord/znode/tree.h"
 #include "frontend/zookeeper/service.h"
+#include "node/config/zookeeper/settings.h"
 #include "server/zookeeper/ensemble/roster.h"
-#include "server/zookeeper/settings.h"
 
 namespace quorate::server::zookeeper {
 

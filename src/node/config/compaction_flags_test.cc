@@ -1,0 +1,31 @@
+#include "node/config/compaction_flags.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+
+namespace quorate::server {
+namespace {
+
+using host::CompactionPolicy;
+using Mode = CompactionPolicy::Mode;
+
+constexpr std::uint64_t kMinute = 60'000'000'000;
+
+TEST(CompactionPolicyTest, IsWrittenAsEtcdsFlags) {
+  EXPECT_EQ(*ParseCompactionPolicy("periodic", "0"), CompactionPolicy{});
+  EXPECT_EQ(*ParseCompactionPolicy("periodic", "1"), (CompactionPolicy{Mode::kPeriodic, 60 * kMinute}));
+  EXPECT_EQ(*ParseCompactionPolicy("periodic", "30m"), (CompactionPolicy{Mode::kPeriodic, 30 * kMinute}));
+  EXPECT_EQ(*ParseCompactionPolicy("revision", "1000"), (CompactionPolicy{Mode::kRevision, 1'000}));
+  const std::pair<const char*, const char*> wrong[] = {
+      {"weekly", "1"}, {"revision", "5m"}, {"periodic", "soon"}, {"periodic", ""}, {"periodic", "-1"}};
+  for (const auto& [mode, retention] : wrong) {
+    const Status status = ParseCompactionPolicy(mode, retention).status();
+    EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << mode << " " << retention;
+    EXPECT_NE(status.message().find("--auto-compaction-"), std::string::npos) << status.message();
+  }
+}
+
+}  // namespace
+}  // namespace quorate::server

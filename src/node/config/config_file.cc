@@ -1,0 +1,115 @@
+#include "node/config/config_file.h"
+
+#include <toml++/toml.h>
+
+#include <algorithm>
+#include <optional>
+#include <sstream>
+#include <utility>
+
+#include "base/quantities.h"
+#include "base/text.h"
+#include "env/posix/file_bytes.h"
+#include "node/config/config.h"
+
+namespace quorate::server {
+namespace {
+
+Status ErrorAt(const std::string& path, const toml::source_region& where, const std::string& what) {
+  return Status::InvalidArgument(path + ":" + std::to_string(where.begin.line) + ": " + what);
+}
+
+const FlagSpec* FindFlag(const std::string& key) {
+  const auto& specs = ServeFlagSpecs();
+  const auto found = std::find_if(specs.begin(), specs.end(), [&](const FlagSpec& spec) { return spec.name == key; });
+  return found == specs.end() ? nullptr : &*found;
+}
+
+std::string Number(double number) {
+  std::ostringstream text;
+  text.precision(17);
+  text << std::fixed << number;
+  std::string digits = text.str();
+  digits.erase(digits.find_last_not_of('0') + 1);
+  if (digits.ends_with('.')) digits.pop_back();
+  return digits;
+}
+
+// As the flag would be typed; the parts of an array are those of a list, and so are the keys of a table with their
+// values: initial-cluster = { n1 = "10.0.0.1:2380", n2 = "10.0.0.2:2380" }.
+std::optional<std::string> AsTyped(const toml::node& value) {
+  if (const auto* text = value.as_string()) return text->get();
+  if (const auto* on = value.as_boolean()) return on->get() ? "true" : "false";
+  if (const auto* number = value.as_integer()) return std::to_string(number->get());
+  if (const auto* number = value.as_floating_point()) return Number(number->get());
+  std::string list;
+  const auto add = [&list](const std::string& name, const toml::node& part) {
+    const std::optional<std::string> text = part.is_value() ? AsTyped(part) : std::nullopt;
+    if (text) list.append(list.empty() ? "" : ",").append(name).append(*text);
+    return text.has_value();
+  };
+  if (const toml::array* const parts = value.as_array()) {
+    for (const toml::node& part : *parts) {
+      if (!add("", part)) return std::nullopt;
+    }
+    return list;
+  }
+  const toml::table* const named = value.as_table();
+  if (named == nullptr) return std::nullopt;
+  for (const auto& [name, part] : *named) {
+    if (!add(std::string(name.str()) + "=", part)) return std::nullopt;
+  }
+  return list;
+}
+
+// What TOML's own message does not say to people who write name = n1, or memory = 8GiB. Empty: it is something else.
+std::string WantsQuotes(const std::string& text, toml::source_index line) {
+  std::istringstream lines(text);
+  std::string wrong;
+  for (toml::source_index i = 0; i < line; ++i) std::getline(lines, wrong);
+  const std::size_t equals = wrong.find('=');
+  if (equals == std::string::npos) return {};
+  const std::string_view value = Trim(std::string_view(wrong).substr(equals + 1, wrong.find(" #") - equals - 1));
+  if (value.empty() || value.find_first_of("\"'[]{}") != std::string_view::npos) return {};
+  return "write the value in quotes: " + std::string(Trim(wrong.substr(0, equals))) + " = \"" + std::string(value) +
+         "\"";
+}
+
+Result<std::string> ReadText(const std::string& path) {
+  Result<std::string> bytes = env::ReadFileBytes(path);
+  if (!bytes.ok()) return Status::InvalidArgument("cannot read " + path + ": " + bytes.status().message());
+  return PlainText(*std::move(bytes), path);
+}
+
+}  // namespace
+
+Result<std::map<std::string, std::string>> LoadConfigFile(const std::string& path) {
+  const Result<std::string> text = ReadText(path);
+  if (!text.ok()) return text.status();
+  std::map<std::string, std::string> values;
+  try {
+    const toml::table file = toml::parse(*text, path);
+    for (const auto& [raw_key, value] : file) {
+      std::string key(raw_key.str());
+      std::replace(key.begin(), key.end(), '_', '-');
+      const FlagSpec* const flag = FindFlag(key);
+      if (flag == nullptr) {
+        const std::string meant = FlagMeant(key, "");
+        return ErrorAt(path, value.source(),
+                       "unknown key \"" + key +
+                           "\": " + (meant.empty() ? "`quorate serve --example-config` shows them all" : meant));
+      }
+      std::optional<std::string> typed;
+      if (!value.is_table() || flag->kind == FlagKind::kList) typed = AsTyped(value);
+      if (!typed) return ErrorAt(path, value.source(), key + " must be a text, a number, true, false or a list");
+      values[key] = *std::move(typed);
+    }
+  } catch (const toml::parse_error& error) {
+    const std::string quotes = WantsQuotes(*text, error.source().begin.line);
+    const std::string what = quotes.empty() ? std::string(error.description()) : quotes;
+    return ErrorAt(path, error.source(), what + (what.find("utf-8") == std::string::npos ? "" : ": save it as UTF-8"));
+  }
+  return values;
+}
+
+}  // namespace quorate::server

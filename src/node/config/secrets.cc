@@ -1,0 +1,37 @@
+#include "node/config/secrets.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+namespace quorate::server {
+
+Result<std::shared_ptr<env::TlsContext>> OpenTls(const std::string& prefix, const env::TlsOptions& options) {
+  if (!options.enabled()) return std::shared_ptr<env::TlsContext>();
+  Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(options);
+  if (!tls.ok()) return Status(tls.status().code(), "--" + prefix + "cert-file: " + tls.status().message());
+  return tls;
+}
+
+Result<std::shared_ptr<const frontend::etcd::JwtKeys>> ReadTokenKeys(const ServeConfig& config) {
+  if (config.auth_token == "simple") return std::shared_ptr<const frontend::etcd::JwtKeys>();
+  Result<frontend::etcd::JwtKeys> keys = frontend::etcd::ReadJwtKeys(config.auth_token);
+  if (!keys.ok()) return Status(keys.status().code(), "--auth-token: " + keys.status().message());
+  return std::make_shared<const frontend::etcd::JwtKeys>(*std::move(keys));
+}
+
+Status CheckDatabases(const ServeConfig& config) {
+  if (config.databases.empty() || access(config.databases.c_str(), R_OK) == 0) return {};
+  return Status::InvalidArgument("--databases: " + config.databases + ": " + std::strerror(errno));
+}
+
+Status CheckSecrets(const ServeConfig& config) {
+  if (const auto tls = OpenTls("", config.etcd_tls); !tls.ok()) return tls.status();
+  if (const auto tls = OpenTls("peer-", config.peer_tls); !tls.ok()) return tls.status();
+  RETURN_IF_ERROR(CheckDatabases(config));
+  return ReadTokenKeys(config).status();
+}
+
+}  // namespace quorate::server

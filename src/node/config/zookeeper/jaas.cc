@@ -1,0 +1,140 @@
+#include "node/config/zookeeper/jaas.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <utility>
+
+#include "net/header_fields.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+constexpr std::string_view kNoBreakSpace = "\xc2\xa0";  // comes along from web pages
+
+bool IsAscii(unsigned char c) {
+  return c < 0x80;
+}
+
+// After an error nothing is left to read, so that every loop ends.
+class JaasParser {
+ public:
+  JaasParser(std::string_view text, const std::string& file) : text_(text), rest_(text), file_(file) {}
+
+  Result<std::vector<LoginModule>> Find(std::string_view section) {
+    std::vector<LoginModule> found;
+    while (HasMore()) {
+      const bool wanted = Word("the name of a section") == section;
+      if (wanted && !found.empty()) Fail("this section is there twice");
+      Expect("{");
+      while (HasMore() && !Sees("}")) {
+        LoginModule module = Module(wanted);
+        if (wanted) found.push_back(std::move(module));
+      }
+      Expect("}");
+      if (Sees(";")) Expect(";");
+    }
+    RETURN_IF_ERROR(status_);
+    return found;
+  }
+
+ private:
+  LoginModule Module(bool wanted) {
+    LoginModule module{Word("the class of a login module"), {}};
+    if (Sees("=")) Fail("an option without a login module: a semicolon belongs only behind the last option");
+    const std::string flag = net::LowerCase(Word("\"required\""));
+    if (flag != "required" && flag != "requisite" && flag != "sufficient" && flag != "optional") {
+      Fail("expected required, requisite, sufficient or optional behind the class of a login module");
+    }
+    while (HasMore() && !Sees(";") && !Sees("}")) {
+      std::string& value = module.options[Word("NAME=\"VALUE\" or a semicolon")];
+      Expect("=");
+      const bool quoted = SeesQuote();
+      value = Word("a value in double quotes");
+      if (!quoted && !std::ranges::all_of(value, IsAscii)) Fail("expected a value in straight double quotes");
+      if (wanted && value.find('}', value.find("${")) != std::string::npos) {
+        Fail("Java's properties, ${...}, are not filled in: write the value out");
+      }
+    }
+    if (!Sees("}")) Expect(";");
+    return module;
+  }
+
+  std::string Word(const std::string& what) {
+    if (SeesQuote()) return Quoted();
+    std::string word;
+    while (!rest_.empty() && !rest_.starts_with(kNoBreakSpace)) {
+      const auto c = static_cast<unsigned char>(rest_[0]);
+      if (IsAscii(c) && std::isalnum(c) == 0 && rest_.substr(0, 1).find_first_of("._-$*") != 0) break;
+      word += Pop();
+    }
+    if (word.empty()) Fail("expected " + what);
+    return word;
+  }
+
+  std::string Quoted() {
+    const char quote = Pop();
+    std::string text;
+    while (!rest_.empty() && rest_[0] != '\n') {
+      const char c = Pop();
+      if (c == quote) return text;
+      text += c == '\\' && !rest_.empty() ? Escaped() : c;
+    }
+    Fail("a quote is not closed");
+    return {};
+  }
+
+  char Escaped() {
+    const std::string_view digits = rest_.substr(0, rest_[0] <= '3' ? 3 : 2);
+    unsigned octal = 0;
+    const auto read = std::from_chars(digits.data(), digits.data() + digits.size(), octal, 8);
+    rest_.remove_prefix(static_cast<std::size_t>(read.ptr - digits.data()));
+    if (read.ec == std::errc()) return static_cast<char>(octal);
+    const char c = Pop();
+    const std::size_t known = std::string_view("abfnrtv").find(c);
+    return known == std::string_view::npos ? c : "\a\b\f\n\r\t\v"[known];
+  }
+
+  // Passes over blanks and comments. A '#' that touches a word may be meant as a part of it.
+  bool HasMore() {
+    for (bool apart = rest_.size() == text_.size(); !rest_.empty(); apart = true) {
+      if (rest_.starts_with("//") || (apart && rest_[0] == '#')) {
+        rest_.remove_prefix(std::min(rest_.find_first_of("\r\n"), rest_.size()));
+      } else if (rest_.starts_with("/*")) {
+        const std::size_t end = rest_.find("*/", 2);
+        end == std::string_view::npos ? Fail("a comment is not closed") : rest_.remove_prefix(end + 2);
+      } else if (rest_.starts_with(kNoBreakSpace)) {
+        rest_.remove_prefix(kNoBreakSpace.size());
+      } else if (static_cast<unsigned char>(rest_[0]) <= ' ') {
+        Pop();
+      } else {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  bool Sees(std::string_view sign) { return HasMore() && rest_.starts_with(sign); }
+  bool SeesQuote() { return Sees("\"") || Sees("'"); }
+  void Expect(const std::string& sign) { Sees(sign) ? rest_.remove_prefix(1) : Fail("expected \"" + sign + "\""); }
+  char Pop() { return std::exchange(rest_, rest_.substr(1))[0]; }
+
+  void Fail(const std::string& why) {
+    const auto line = 1 + std::ranges::count(text_.substr(0, text_.size() - rest_.size()), '\n');
+    if (status_.ok()) status_ = Status::InvalidArgument(file_ + ":" + std::to_string(line) + ": " + why);
+    rest_ = {};
+  }
+
+  const std::string_view text_;
+  std::string_view rest_;
+  const std::string& file_;
+  Status status_;
+};
+
+}  // namespace
+
+Result<std::vector<LoginModule>> ParseJaas(std::string_view text, const std::string& file, std::string_view section) {
+  return JaasParser(text, file).Find(section);
+}
+
+}  // namespace quorate::server::zookeeper

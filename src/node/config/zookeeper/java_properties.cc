@@ -1,0 +1,78 @@
+#include "node/config/zookeeper/java_properties.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "base/quantities.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+void SkipBlanks(std::string_view* text) {
+  text->remove_prefix(std::min(text->size(), text->find_first_not_of(" \t\f")));
+}
+
+std::string_view TakeLine(std::string_view* text) {
+  SkipBlanks(text);
+  const std::string_view line = text->substr(0, text->find_first_of("\r\n"));
+  text->remove_prefix(line.size());
+  if (text->starts_with('\r')) text->remove_prefix(1);
+  if (text->starts_with('\n')) text->remove_prefix(1);
+  return line;
+}
+
+bool GoesOn(std::string_view line) {
+  return (line.size() - (line.find_last_not_of('\\') + 1)) % 2 == 1;
+}
+
+void AppendUtf8(unsigned code, std::string* out) {
+  if (code < 0x80) return out->push_back(static_cast<char>(code));
+  if (code >= 0x800) out->push_back(static_cast<char>(0xe0 | code >> 12));
+  out->push_back(static_cast<char>((code >= 0x800 ? 0x80 : 0xc0) | (code >> 6 & 0x3f)));
+  out->push_back(static_cast<char>(0x80 | (code & 0x3f)));
+}
+
+// What stands behind a backslash. REQUIRES something.
+void TakeEscape(std::string_view* text, std::string* out) {
+  constexpr std::string_view kLetters = "tnrf", kMeant = "\t\n\r\f";
+  constexpr std::size_t kDigits = 4;
+  const char letter = text->front();
+  text->remove_prefix(1);
+  unsigned code = 0;
+  if (letter == 'u' && text->size() >= kDigits &&
+      std::from_chars(text->data(), text->data() + kDigits, code, 16).ptr == text->data() + kDigits) {
+    text->remove_prefix(kDigits);
+    return AppendUtf8(code, out);
+  }
+  const std::size_t known = kLetters.find(letter);
+  out->push_back(known == std::string_view::npos ? letter : kMeant[known]);
+}
+
+std::string TakeUntil(std::string_view ends, std::string_view* text) {
+  std::string out;
+  while (!text->empty() && ends.find(text->front()) == std::string_view::npos) {
+    const char next = text->front();
+    text->remove_prefix(1);
+    next == '\\' && !text->empty() ? TakeEscape(text, &out) : out.push_back(next);
+  }
+  return out;
+}
+
+}  // namespace
+
+void ParseJavaProperties(std::string_view text, const std::string& name, Properties* into) {
+  for (std::size_t number = 1; !text.empty(); ++number) {
+    std::string_view line = TakeLine(&text);
+    if (line.empty() || line.starts_with('#') || line.starts_with('!')) continue;
+    const std::string origin = name + ":" + std::to_string(number);
+    std::string whole;
+    for (; GoesOn(line); ++number, line = TakeLine(&text)) whole += line.substr(0, line.size() - 1);
+    std::string_view rest = whole.append(line);
+    const std::string key = TakeUntil("=: \t\f", &rest);
+    SkipBlanks(&rest);
+    if (rest.starts_with('=') || rest.starts_with(':')) rest.remove_prefix(1);
+    into->Set(Trim(key), TakeUntil("", &rest), origin);
+  }
+}
+
+}  // namespace quorate::server::zookeeper

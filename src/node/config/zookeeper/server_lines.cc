@@ -1,0 +1,180 @@
+#include "node/config/zookeeper/server_lines.h"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <bit>
+#include <cctype>
+#include <charconv>
+#include <vector>
+
+#include "base/quantities.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+constexpr std::size_t kServersMax = 255;
+constexpr std::size_t kWeighedMax = 13;  // every subset of them is tried
+
+// Not inside the brackets of an IPv6 address.
+std::vector<std::string_view> SplitAt(char separator, std::string_view text) {
+  std::vector<std::string_view> parts;
+  for (;;) {
+    const std::size_t end = text.find(separator, text.starts_with('[') ? text.find(']') : 0);
+    parts.push_back(Trim(text.substr(0, end)));
+    if (end == std::string_view::npos) return parts;
+    text.remove_prefix(end + 1);
+  }
+}
+
+// Hosts are written into lists and lines again, so they may have nothing that separates there.
+bool ReadAddress(std::string_view host, std::string_view port, env::HostPort* address) {
+  const auto plain = [](unsigned char c) {
+    return std::isalnum(c) != 0 || std::string_view(".-_:%[]").find(static_cast<char>(c)) != std::string_view::npos;
+  };
+  const Result<env::HostPort> parsed = env::ParseHostPort(std::string(host).append(":").append(port));
+  if (parsed.ok()) *address = *parsed;
+  return parsed.ok() && std::all_of(host.begin(), host.end(), plain);
+}
+
+// Of several addresses, "A|B", the first counts.
+std::optional<ServerLine> ParseLine(std::string_view text) {
+  const std::vector<std::string_view> halves = SplitAt(';', text);
+  const std::vector<std::string_view> addresses = SplitAt('|', halves[0]);
+  if (halves.size() > 2) return std::nullopt;
+  ServerLine line;
+  for (auto address = addresses.rbegin(); address != addresses.rend(); ++address) {
+    const std::vector<std::string_view> parts = SplitAt(':', *address);
+    env::HostPort election;
+    if (parts.size() < 3 || parts.size() > 4 || !ReadAddress(parts[0], parts[1], &line.quorum) ||
+        !ReadAddress(parts[0], parts[2], &election) || election == line.quorum || line.quorum.port == 0) {
+      return std::nullopt;
+    }
+    line.election_port = election.port;
+    if (parts.size() == 3 || parts[3].empty()) continue;
+    const std::string role(parts[3]);
+    line.observer = ::strcasecmp(role.c_str(), "observer") == 0;
+    if (::strcasecmp(role.c_str(), line.role()) != 0) return std::nullopt;
+  }
+  if (halves.size() == 1 || halves[1].empty()) return line;
+  const std::vector<std::string_view> client = SplitAt(':', halves[1]);
+  const bool read = ReadAddress(client.size() == 1 ? kAnyHost : client[0], client.back(), &line.client);
+  return read && client.size() <= 2 ? std::optional(line) : std::nullopt;
+}
+
+struct Numbered {
+  std::string key;
+  ServerId number = 0;
+  std::string text;
+};
+
+std::vector<Numbered> TakeNumbered(Properties& given, std::string_view prefix) {
+  std::vector<Numbered> found;
+  for (const auto& [key, value] : given.all()) {
+    if (!key.starts_with(prefix)) continue;
+    given.Take(key);
+    const std::optional<ServerId> number = ParseServerId(key.substr(prefix.size()));
+    if (!number || found.size() == kServersMax) {
+      given.Refuse(key, number ? "there are too many" : "a number belongs behind the dot");
+      break;
+    }
+    found.push_back({key, *number, value.text});
+  }
+  return found;
+}
+
+struct Weighed {
+  ServerId group = 0;
+  std::int64_t weight = 0;
+};
+
+// ZooKeeper's quorum is more than half of the weight in more than half of the groups.
+bool AmountsToMajority(const std::vector<Weighed>& voters) {
+  if (voters.size() > kWeighedMax) return false;
+  for (unsigned subset = 0; subset < 1U << voters.size(); ++subset) {
+    std::map<ServerId, std::int64_t> lead;
+    for (std::size_t i = 0; i < voters.size(); ++i) {
+      lead[voters[i].group] += (subset >> i & 1) != 0 ? voters[i].weight : -voters[i].weight;
+    }
+    const auto won = std::count_if(lead.begin(), lead.end(), [](const auto& group) { return group.second > 0; });
+    if ((won > std::ssize(lead) / 2) != (std::popcount(subset) > std::ssize(voters) / 2)) return false;
+  }
+  return true;
+}
+
+void Weigh(Properties& given, ServerLines* lines) {
+  const std::vector<Numbered> groups = TakeNumbered(given, "group."), weights = TakeNumbered(given, "weight.");
+  if (groups.empty() && weights.empty()) return;
+  std::map<ServerId, ServerId> group_of;
+  for (const Numbered& group : groups) {
+    for (const std::string_view part : SplitAt(':', group.text)) {
+      const std::optional<ServerId> id = ParseServerId(part);
+      if (id && group_of.emplace(*id, group.number).second) continue;
+      return given.Refuse(group.key, "write numbers of servers, as in 1:2:3, each in one group");
+    }
+  }
+  std::vector<Weighed> voters;
+  std::string blamed = groups.empty() ? weights.front().key : groups.front().key;
+  for (auto& [id, line] : *lines) {
+    const std::string key = "weight." + std::to_string(id);
+    std::uint64_t weight = 1;
+    given.TakeNumber(key, 0, INT32_MAX, &weight);
+    if (!given.status().ok()) return;
+    line.observer = line.observer || weight == 0;
+    if (line.observer) continue;
+    if (!groups.empty() && !group_of.contains(id)) given.Refuse("server." + std::to_string(id), "it is in no group");
+    if (weight > 1 && groups.size() <= 1) blamed = key;
+    voters.push_back({group_of[id], static_cast<std::int64_t>(weight)});
+  }
+  if (AmountsToMajority(voters)) return;
+  given.Refuse(blamed,
+               "these groups and weights do not amount to a majority of the voters, which is the only quorum here; "
+               "remove them to have that");
+}
+
+}  // namespace
+
+ServerLines TakeServerLines(Properties& given) {
+  ServerLines lines;
+  for (const Numbered& server : TakeNumbered(given, "server.")) {
+    if (const std::optional<ServerLine> line = ParseLine(server.text)) {
+      lines[server.number] = *line;
+    } else {
+      given.Refuse(server.key, "\"" + server.text + "\" is not HOST:PORT:PORT[:observer][;[HOST:]PORT]");
+    }
+  }
+  Weigh(given, &lines);
+  return lines;
+}
+
+std::string FormatServerLines(const ServerLines& lines) {
+  std::string text;
+  for (const auto& [id, line] : lines) {
+    text.append("server.").append(std::to_string(id)).append("=").append(line.quorum.ToString());
+    text.append(":").append(std::to_string(line.election_port)).append(":").append(line.role());
+    if (line.client.port != 0) text.append(";").append(line.client.ToString());
+    text += '\n';
+  }
+  return text;
+}
+
+std::size_t CountVoters(const ServerLines& lines) {
+  return static_cast<std::size_t>(
+      std::count_if(lines.begin(), lines.end(), [](const auto& server) { return !server.second.observer; }));
+}
+
+std::optional<ServerId> ParseServerId(std::string_view text) {
+  ServerId id = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
+  return error == std::errc() && end == text.data() + text.size() && id <= INT64_MAX ? std::optional(id) : std::nullopt;
+}
+
+std::string MemberNameOf(ServerId id) {
+  return std::string("n").append(std::to_string(id));
+}
+
+bool IsAnyHost(std::string_view host) {
+  return host == kAnyHost || host == "::" || host == "0:0:0:0:0:0:0:0";
+}
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,350 @@
+#include "node/directory/data_directory.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "base/codec.h"
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "node/directory/advice.h"
+#include "node/directory/lineage.h"
+#include "node/directory/set_aside.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::string_view kClusterMagic = "QRTCLUS2";     // the last character is the format version
+constexpr std::string_view kClusterMagicOne = "QRTCLUS1";  // without the identities: they followed from the members
+constexpr std::string_view kPeersMagic = "QRTPEER1";
+const std::string kClusterName = "cluster";
+const std::string kPeersName = "peers";
+constexpr std::string_view kLivesMagic = "QRTLIVE1";
+const std::string kLivesName = "lives";
+const std::string kLogName = "wal";
+const std::string kEtcdName = "member";  // what an etcd makes in its own
+
+std::string Seal(Writer w) {
+  w.Put32(Crc32c(w.str()));
+  return std::move(w).Take();
+}
+
+// What stands between magic and checksum, or why it cannot be believed.
+Result<std::string_view> Unseal(std::string_view content, std::string_view magic, const std::string& name) {
+  const Status damaged =
+      Status::DataLoss("the file \"" + name + "\" in the data directory is damaged (" + std::to_string(content.size()) +
+                       " bytes, wrong checksum). Bring it back from a backup, or move the data "
+                       "directory away and replace this member by one with a new id");
+  if (content.size() < magic.size() + 4) return damaged;
+  Reader tail(content.substr(content.size() - 4));
+  content.remove_suffix(4);
+  if (tail.Get32() != Crc32c(content)) return damaged;
+  if (!content.starts_with(magic)) {
+    return Status::DataLoss(
+        "the file \"" + name + "\" in the data directory has a format that this build does not know (" +
+        std::string(content.substr(0, magic.size())) + "): use the build that wrote it, or a newer one");
+  }
+  return content.substr(magic.size());
+}
+
+Status WriteWhole(env::Disk& disk, const std::string& name, std::string_view content) {
+  const std::string temporary = name + ".new";
+  if (disk.Exists(temporary)) RETURN_IF_ERROR(disk.Remove(temporary));
+  {
+    Result<std::unique_ptr<env::File>> file = disk.Create(temporary);
+    if (!file.ok()) return file.status();
+    RETURN_IF_ERROR((*file)->Write(0, content));
+    RETURN_IF_ERROR((*file)->Sync());
+  }
+  RETURN_IF_ERROR(disk.Rename(temporary, name));
+  return disk.SyncDirectory("");
+}
+
+Result<std::string> ReadWhole(env::Disk& disk, const std::string& name) {
+  const Result<std::unique_ptr<env::File>> file = disk.Open(name);
+  if (!file.ok()) return file.status();
+  const Result<std::uint64_t> size = (*file)->Size();
+  if (!size.ok()) return size.status();
+  return (*file)->Read(0, *size);
+}
+
+// Scripts that were written for an etcd make its empty folders beforehand.
+bool HoldsFiles(const env::Disk& disk, const std::string& path) {
+  if (!disk.Exists(path)) return false;
+  const Result<std::vector<std::string>> names = disk.List(path);
+  return !names.ok() || std::any_of(names->begin(), names->end(),
+                                    [&](const std::string& name) { return HoldsFiles(disk, path + "/" + name); });
+}
+
+const Member* Find(const std::vector<Member>& members, ReplicaId id) {
+  const auto found = std::find_if(members.begin(), members.end(), [&](const Member& m) { return m.id == id; });
+  return found == members.end() ? nullptr : &*found;
+}
+
+// What version 1 left to be computed. Its directories are of first members, and the flags say by which name.
+void SetIdentitiesOfVersionOne(ClusterFile* file, const std::string& name) {
+  file->cluster = MakeClusterId(file->members, file->token);
+  for (const Member& member : file->members) {
+    file->initial_voters.push_back(member.id);
+    if (member.name == name) file->self = member.id;
+  }
+}
+
+}  // namespace
+
+std::string EncodeClusterFile(const ClusterFile& file) {
+  Writer w;
+  w.PutRaw(kClusterMagic);
+  w.PutBytes(file.token);
+  w.PutVarint(file.members.size());
+  for (const Member& member : file.members) {
+    w.PutId(member.id);
+    w.PutBytes(member.name);
+    w.PutBytes(member.peer.host);
+    w.PutVarint(member.peer.port);
+  }
+  w.Put64(file.directory);
+  w.PutBool(file.log_exists);
+  w.Put64(file.cluster.value);
+  w.PutId(file.self);
+  w.PutVarint(file.initial_voters.size());
+  for (const ReplicaId voter : file.initial_voters) w.PutId(voter);
+  return Seal(std::move(w));
+}
+
+Result<ClusterFile> DecodeClusterFile(std::string_view content) {
+  const bool version_one = content.starts_with(kClusterMagicOne);
+  const Result<std::string_view> body = Unseal(content, version_one ? kClusterMagicOne : kClusterMagic, kClusterName);
+  if (!body.ok()) return body.status();
+  Reader r(*body);
+  ClusterFile file;
+  file.token = r.GetBytes();
+  file.members.resize(r.GetCount());
+  for (Member& member : file.members) {
+    member.id = r.GetId<ReplicaId>();
+    member.name = r.GetBytes();
+    member.peer.host = r.GetBytes();
+    member.peer.port = static_cast<std::uint16_t>(r.GetVarint());
+  }
+  file.directory = r.Get64();
+  file.log_exists = r.GetBool();
+  if (!version_one) {
+    file.cluster = ClusterId(r.Get64());
+    file.self = r.GetId<ReplicaId>();
+    file.initial_voters.resize(r.GetCount());
+    for (ReplicaId& voter : file.initial_voters) voter = r.GetId<ReplicaId>();
+  }
+  if (!r.Done()) return Status::DataLoss("the file \"cluster\" in the data directory does not decode");
+  return file;
+}
+
+Result<ClusterFile> ReadClusterFile(env::Disk& disk, const std::string& path) {
+  const Result<std::string> content = ReadWhole(disk, path);
+  if (!content.ok()) return content.status();
+  return DecodeClusterFile(*content);
+}
+
+std::string EncodePeersFile(const PeerDirectories& peers) {
+  Writer w;
+  w.PutRaw(kPeersMagic);
+  w.PutVarint(peers.size());
+  for (const auto& [peer, directory] : peers) {
+    w.PutId(peer);
+    w.Put64(directory);
+  }
+  return Seal(std::move(w));
+}
+
+Result<PeerDirectories> DecodePeersFile(std::string_view content) {
+  const Result<std::string_view> body = Unseal(content, kPeersMagic, kPeersName);
+  if (!body.ok()) return body.status();
+  Reader r(*body);
+  PeerDirectories peers;
+  for (std::size_t left = r.GetCount(9); left > 0; --left) {
+    const ReplicaId peer = r.GetId<ReplicaId>();
+    peers[peer] = r.Get64();
+  }
+  if (!r.Done()) return Status::DataLoss("the file \"peers\" in the data directory does not decode");
+  return peers;
+}
+
+std::string EncodeLivesFile(const env::KnownPeers& peers) {
+  Writer w;
+  w.PutRaw(kLivesMagic);
+  env::PutKnownPeers(peers, &w);
+  return Seal(std::move(w));
+}
+
+Result<env::KnownPeers> DecodeLivesFile(std::string_view content) {
+  const Result<std::string_view> body = Unseal(content, kLivesMagic, kLivesName);
+  if (!body.ok()) return body.status();
+  Reader r(*body);
+  std::optional<env::KnownPeers> peers = env::GetKnownPeers(&r);
+  if (!peers) return Status::DataLoss("the file \"lives\" in the data directory does not decode");
+  return *std::move(peers);
+}
+
+Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, ServeConfig* config,
+                                          const std::function<Status(ServeConfig*)>& join) {
+  DataDirectory directory(disk);
+  directory.path_ = config->data_dir;
+  if (HoldsFiles(disk, kEtcdName) && !disk.Exists(kClusterName)) {  // not even a lock is written there
+    return Status::FailedPrecondition(etcd_file::AdviceOnDirectory(*config));
+  }
+  RETURN_IF_ERROR(disk.Lock("lock"));
+  RETURN_IF_ERROR(FinishRecovery(disk).status());
+  if (disk.Exists(kClusterName)) {
+    RETURN_IF_ERROR(directory.Load(config));
+    return directory;
+  }
+  const Result<std::optional<std::string>> set_back = FinishSetAside(disk, kClusterName);
+  if (!set_back.ok()) return set_back.status();
+  if (*set_back) RETURN_IF_ERROR(directory.PrepareReturn(**set_back, config));
+  RETURN_IF_ERROR(directory.CheckNew());
+  if (!config->join) RETURN_IF_ERROR(CheckSelf(*config));
+  if (config->join || config->members.size() > 1) RETURN_IF_ERROR(join(config));
+  RETURN_IF_ERROR(directory.Create(*config, random));
+  return directory;
+}
+
+Status DataDirectory::CheckNew() const {
+  if (HoldsFiles(*disk_, kLogName)) {
+    return Status::DataLoss("the data directory " + path_ + " has a log but no file \"" + kClusterName +
+                            "\": it no longer says who the members are. Bring the file back from a backup, or move the "
+                            "directory away and replace this member by one with a new id");
+  }
+  return Status::Ok();
+}
+
+Status DataDirectory::Create(const ServeConfig& config, env::Random& random) {
+  cluster_ = {config.token,   config.members, random.Next() | 1,    false,
+              config.cluster, config.self,    config.initial_voters};
+  return WriteWhole(*disk_, kClusterName, EncodeClusterFile(cluster_));
+}
+
+Status DataDirectory::Load(ServeConfig* config) {
+  Result<ClusterFile> file = ReadClusterFile(*disk_);
+  if (!file.ok()) return file.status();
+  cluster_ = *std::move(file);
+  RETURN_IF_ERROR(LoadPeers());
+  if (!cluster_.cluster) SetIdentitiesOfVersionOne(&cluster_, config->name);
+  const Member* self = Find(cluster_.members, cluster_.self);
+  if (self == nullptr) {
+    return Status::FailedPrecondition("the data directory " + path_ + " belongs to a cluster without a member called " +
+                                      config->name + ": check --name and --data-dir");
+  }
+  if (self->name != config->name) RETURN_IF_ERROR(CheckRenamed(self->name, *config));
+  // A lone server without --initial-cluster names nobody.
+  const bool named = config->members.size() > 1 || (config->members.size() == 1 && config->members[0].peer.port != 0);
+  if (!config->join && named && (config->cluster != cluster_.cluster || config->self != cluster_.self)) {
+    LogInfo("the flags name other members than " + path_ + " was made for, and are ignored");
+  }
+  if (!config->advertise_peer_named) config->advertise_peer = self->peer;
+  for (const Member& listed : config->listed) {
+    if (listed.name != config->name || listed.peer == config->advertise_peer || config->advertise_peer_named) continue;
+    LogInfo("member " + config->name + " stays at " + self->peer.ToString() +
+            "; if it has moved, say --advertise-peer " + listed.peer.ToString());
+  }
+  // One that was recovered is alone, and must be there for the former members to hear of it.
+  const bool called = cluster_.members.size() > 1 || !SupersededBy(cluster_.token).empty();
+  if (called && !config->listen_peer_named) config->listen_peer = config->advertise_peer;
+  config->join.reset();
+  config->cluster = cluster_.cluster;
+  config->self = cluster_.self;
+  config->initial_voters = cluster_.initial_voters;
+  config->members = cluster_.members;
+  config->token = cluster_.token;
+  return Status::Ok();
+}
+
+// A host may get another name: the member table follows it. But a directory that --initial-cluster gives to somebody
+// else was mixed up.
+Status DataDirectory::CheckRenamed(const std::string& before, const ServeConfig& config) const {
+  const bool another = std::any_of(config.members.begin(), config.members.end(),
+                                   [&](const Member& member) { return member.name == before; });
+  if (another && config.self) {
+    return Status::FailedPrecondition("the data directory " + path_ + " belongs to member " + before + ", not to " +
+                                      config.name + ": check --name and --data-dir");
+  }
+  LogInfo("member " + before + " is called " + config.name + " from now on");
+  return Status::Ok();
+}
+
+Status DataDirectory::LoadPeers() {
+  if (disk_->Exists(kPeersName)) {
+    const Result<std::string> peers = ReadWhole(*disk_, kPeersName);
+    if (!peers.ok()) return peers.status();
+    Result<PeerDirectories> decoded = DecodePeersFile(*peers);
+    if (!decoded.ok()) return decoded.status();
+    peers_ = *std::move(decoded);
+  }
+  if (disk_->Exists(kLivesName)) {
+    const Result<std::string> lives = ReadWhole(*disk_, kLivesName);
+    if (!lives.ok()) return lives.status();
+    Result<env::KnownPeers> decoded = DecodeLivesFile(*lives);
+    if (!decoded.ok()) return decoded.status();
+    lives_ = *std::move(decoded);
+  }
+  return Status::Ok();
+}
+
+// Whom it knew it asks, as a newcomer does, and is reached where it was.
+Status DataDirectory::PrepareReturn(const std::string& folder, ServeConfig* config) const {
+  const Result<ClusterFile> file = ReadClusterFile(*disk_, folder + "/" + kClusterName);
+  if (!file.ok()) return file.status();
+  config->join.emplace();
+  for (const Member& member : file->members) {
+    if (member.id != file->self) {
+      config->join->push_back(member.peer);
+    } else if (!config->advertise_peer_named) {
+      config->advertise_peer = member.peer;
+    }
+  }
+  for (const Member& listed : config->listed) {
+    const bool known = std::find(config->join->begin(), config->join->end(), listed.peer) != config->join->end();
+    if (!known && listed.name != config->name) config->join->push_back(listed.peer);
+  }
+  if (!config->listen_peer_named) config->listen_peer = config->advertise_peer;
+  config->token = file->token;
+  config->returns = true;
+  LogWarn("member " + config->name + " returns under a new id. What its data directory held is in " + path_ + "/" +
+          folder + ", and of no use to the cluster: delete it when you do not need it");
+  return Status::Ok();
+}
+
+Status DataDirectory::LogOpened(bool fresh) {
+  if (fresh && cluster_.log_exists) {
+    return Status::DataLoss("the log in " + path_ + "/" + kLogName +
+                            " is missing: this member has forgotten what it promised. Bring the directory back from a "
+                            "backup, or move it away and replace this member by one with a new id");
+  }
+  if (cluster_.log_exists) return Status::Ok();
+  cluster_.log_exists = true;
+  return WriteWhole(*disk_, kClusterName, EncodeClusterFile(cluster_));
+}
+
+Status DataDirectory::SetMembers(const std::vector<Member>& members) {
+  if (members == cluster_.members) return Status::Ok();
+  cluster_.members = members;
+  return WriteWhole(*disk_, kClusterName, EncodeClusterFile(cluster_));
+}
+
+void DataDirectory::KeepLives(const env::KnownPeers& peers) {
+  disk_->InBackground(
+      [disk = disk_, content = EncodeLivesFile(peers)] { return WriteWhole(*disk, kLivesName, content); },
+      [](const Status& status) {
+        if (!status.ok()) LogWarn("cannot note how far the other members are: " + status.message());
+      });
+}
+
+Result<std::string> DataDirectory::Disown() {
+  return BeginSetAside(*disk_, kClusterName);
+}
+
+Status DataDirectory::RememberPeer(ReplicaId peer, std::uint64_t directory) {
+  peers_[peer] = directory;
+  return WriteWhole(*disk_, kPeersName, EncodePeersFile(peers_));
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,169 @@
+#include "node/directory/data_directory.h"
+
+#include <gtest/gtest.h>
+#include <stdlib.h>
+
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/codec.h"
+#include "base/crc32c.h"
+#include "env/disk_faults_testing.h"
+#include "env/disk_testing.h"
+#include "env/memory_disk.h"
+#include "env/posix/os_random.h"
+#include "env/posix/posix_disk.h"
+
+namespace quorate::server {
+namespace {
+
+TEST(LivesFile, ItsBytesAreThoseOfTheFormat) {
+  const env::KnownPeers peers = {{ReplicaId(5), {Incarnation(3), 200, 300, false, 77}},
+                                 {ReplicaId(6), {Incarnation(1), std::nullopt, 0, true}}};
+  Writer w;
+  w.PutRaw(std::string("QRTLIVE1\x02\x05\x03\x01\xc8\x01\xac\x02\x00", 17));
+  w.Put64(77);
+  w.PutRaw(std::string("\x06\x01\x00\x00\x00\x01", 6));
+  w.Put64(0);
+  w.Put32(Crc32c(w.str()));
+  EXPECT_EQ(EncodeLivesFile(peers), w.str());
+  const Result<env::KnownPeers> decoded = DecodeLivesFile(w.str());
+  ASSERT_TRUE(decoded.ok()) << decoded.status().message();
+  EXPECT_EQ(*decoded, peers);
+}
+
+TEST(LivesFile, DamageIsRefused) {
+  const std::string good = EncodeLivesFile({{ReplicaId(5), {Incarnation(3), 200, 300, false}}});
+  for (std::size_t at = 0; at < good.size(); ++at) {
+    std::string bad = good;
+    bad[at] = static_cast<char>(bad[at] ^ 1);
+    EXPECT_EQ(DecodeLivesFile(bad).status().code(), StatusCode::kDataLoss) << "byte " << at;
+  }
+}
+
+TEST(DataDirectory, FoldersMadeForAnEtcdBeforehandDoNotCount) {
+  env::OsRandom random;
+  for (const std::string folder : {"wal", "member"}) {
+    env::ManualExecutor executor;
+    env::MemoryDisk disk(executor, 1);
+    ASSERT_TRUE(disk.CreateDirectory(folder).ok());
+    ASSERT_TRUE(disk.CreateDirectory(folder + "/snap").ok());
+    ServeConfig config = *Validate({});
+    EXPECT_TRUE(DataDirectory::Open(disk, random, &config, {}).ok()) << folder;
+    ASSERT_TRUE(disk.Remove("cluster").ok());
+    ASSERT_TRUE(disk.Create(folder + "/snap/db").ok());
+    EXPECT_FALSE(DataDirectory::Open(disk, random, &config, {}).ok()) << folder;
+  }
+}
+
+TEST(DataDirectory, WhoHadALogDoesNotGoOnWithANewOne) {
+  env::OsRandom random;
+  env::ManualExecutor executor;
+  env::MemoryDisk disk(executor, 1);
+  ServeConfig config = *Validate({});
+  const auto start = [&](bool fresh) {
+    Result<DataDirectory> directory = DataDirectory::Open(disk, random, &config, {});
+    return directory.ok() ? directory->LogOpened(fresh).code() : directory.status().code();
+  };
+  EXPECT_EQ(start(/*fresh=*/true), StatusCode::kOk);
+  EXPECT_EQ(start(/*fresh=*/false), StatusCode::kOk);
+  EXPECT_EQ(start(/*fresh=*/true), StatusCode::kDataLoss);
+}
+
+TEST(DataDirectory, EachStepOfAFirstStartMayFailAndTheNextOneGoesOn) {
+  env::OsRandom random;
+  for (const env::DiskOp step : {env::DiskOp::kCreate, env::DiskOp::kWrite, env::DiskOp::kSync, env::DiskOp::kRename}) {
+    env::ManualExecutor executor;
+    env::MemoryDisk disk(executor, 1);
+    const auto start = [&] {
+      ServeConfig config = *Validate({});
+      Result<DataDirectory> directory = DataDirectory::Open(disk, random, &config, {});
+      return directory.ok() ? directory->LogOpened(/*fresh=*/true) : directory.status();
+    };
+    for (const std::uint64_t which : {1, 2}) {  // the file is written once more when there is a log
+      disk.FailOperation(step, which, Status::Unavailable("input/output error"));
+      EXPECT_EQ(start().message(), "input/output error") << static_cast<int>(step) << " " << which;
+      disk.Crash(env::Survival::kNothing);
+    }
+    EXPECT_TRUE(start().ok()) << static_cast<int>(step);
+  }
+}
+
+TEST(DataDirectory, WhoIsNotAdmittedHasNoDirectoryYet) {
+  env::OsRandom random;
+  env::ManualExecutor executor;
+  env::MemoryDisk disk(executor, 1);
+  ServeConfig config = *Validate({});
+  config.join = {{"h1", 2380}};
+  Status refusal = Status::FailedPrecondition("you are not a member");
+  EXPECT_EQ(DataDirectory::Open(disk, random, &config, [&](ServeConfig*) { return refusal; }).status(), refusal);
+  EXPECT_FALSE(disk.Exists("cluster"));
+  EXPECT_TRUE(DataDirectory::Open(disk, random, &config, [](ServeConfig*) { return Status::Ok(); }).ok());
+}
+
+TEST(DataDirectory, AMemberThatWasSetBackAsksForAdmissionAnew) {
+  env::OsRandom random;
+  env::ManualExecutor executor;
+  env::MemoryDisk disk(executor, 1);
+  ServeConfig config = *Validate({});
+  const Result<std::string> folder = DataDirectory::Open(disk, random, &config, {})->Disown();
+  ASSERT_TRUE(folder.ok()) << folder.status().message();
+  int asked = 0;
+  const Status status = DataDirectory::Open(disk, random, &config, [&](ServeConfig* returning) {
+                          asked += returning->returns ? 1 : 0;
+                          return Status::Ok();
+                        }).status();
+  EXPECT_TRUE(status.ok()) << status.message();
+  EXPECT_EQ(asked, 1);
+}
+
+TEST(DataDirectory, WhatAMemberKnewBeforeItWasSetBackMayFailToBeRead) {
+  env::OsRandom random;
+  env::ManualExecutor executor;
+  env::MemoryDisk memory(executor, 1);
+  env::DiskFaults faults;
+  env::FailingDisk disk(memory, executor, faults);
+  ServeConfig config = *Validate({});
+  const Result<std::string> folder = DataDirectory::Open(disk, random, &config, {})->Disown();
+  ASSERT_TRUE(folder.ok()) << folder.status().message();
+  const auto start = [&] { return DataDirectory::Open(disk, random, &config, [](auto*) { return Status::Ok(); }); };
+  for (const env::DiskCall call : {env::DiskCall::kOpen, env::DiskCall::kRead}) {
+    faults.Fail(call, EIO, env::DiskFaults::kForEver, *folder + "/cluster");
+    EXPECT_NE(start().status().message().find("Input/output error"), std::string::npos) << start().status().message();
+  }
+  faults.Heal();
+  EXPECT_TRUE(start().ok());
+}
+
+TEST(DataDirectory, TwoMembersDoNotShareOne) {
+  std::string root = testing::TempDir() + "/two-members-XXXXXX";
+  ASSERT_NE(::mkdtemp(root.data()), nullptr);
+  env::OsRandom random;
+  env::QueueExecutor executor;
+  const std::unique_ptr<env::PosixDisk> first = env::PosixDisk::Open(root, executor).value();
+  const std::unique_ptr<env::PosixDisk> second = env::PosixDisk::Open(root, executor).value();
+  ServeConfig config = *Validate({});
+  EXPECT_TRUE(DataDirectory::Open(*first, random, &config, {}).ok());
+  EXPECT_EQ(DataDirectory::Open(*second, random, &config, {}).status().code(), StatusCode::kFailedPrecondition);
+  std::filesystem::remove_all(root);
+}
+
+TEST(DataDirectory, TheAdviceOnAnEtcdsNamesPortsThatThereAre) {
+  env::OsRandom random;
+  for (const auto& [theirs, ours] : {std::pair("2379", "12379"), std::pair("65000", "55000")}) {
+    env::ManualExecutor executor;
+    env::MemoryDisk disk(executor, 1);
+    ASSERT_TRUE(disk.CreateDirectory("member").ok() && disk.CreateDirectory("member/snap").ok());
+    ASSERT_TRUE(disk.Create("member/snap/db").ok());
+    ServeFlags flags;
+    flags.listen_etcd = std::string("127.0.0.1:") + theirs;
+    ServeConfig config = *Validate(flags);
+    const std::string said = DataDirectory::Open(disk, random, &config, {}).status().message();
+    EXPECT_NE(said.find(std::string("--to 127.0.0.1:") + ours), std::string::npos) << said;
+  }
+}
+
+}  // namespace
+}  // namespace quorate::server

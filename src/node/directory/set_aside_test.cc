@@ -1,0 +1,103 @@
+#include "node/directory/set_aside.h"
+
+#include <gtest/gtest.h>
+#include <stdlib.h>
+
+#include <filesystem>
+#include <fstream>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "env/disk_testing.h"
+#include "env/posix/posix_disk.h"
+
+namespace quorate::server {
+namespace {
+
+namespace fs = std::filesystem;
+
+class SetAsideTest : public ::testing::Test {
+ protected:
+  SetAsideTest() {
+    EXPECT_NE(::mkdtemp(root_.data()), nullptr);
+    disk_ = env::PosixDisk::Open(root_, executor_).value();
+  }
+  ~SetAsideTest() override {
+    disk_.reset();
+    fs::remove_all(root_);
+  }
+  void MakeMember() {
+    for (const char* name : {"cluster", "peers", "lock"}) std::ofstream(fs::path(root_) / name) << name;
+    fs::create_directories(fs::path(root_) / "wal");
+    fs::create_directories(fs::path(root_) / "lost+found");
+  }
+  bool Has(const std::string& path) const { return fs::exists(fs::path(root_) / path); }
+
+  std::string root_ = (fs::path(testing::TempDir()) / "set-aside-XXXXXX").string();
+  env::QueueExecutor executor_;
+  std::unique_ptr<env::PosixDisk> disk_;
+};
+
+TEST_F(SetAsideTest, ADirectoryThatNeverWasSetBackIsLeftAlone) {
+  MakeMember();
+  fs::remove(fs::path(root_) / "cluster");
+  const auto finished = FinishSetAside(*disk_, "cluster");
+  ASSERT_TRUE(finished.ok()) << finished.status().message();
+  EXPECT_FALSE(finished->has_value());
+  EXPECT_TRUE(Has("wal"));
+}
+
+TEST_F(SetAsideTest, TheMarkComesFirstAndTheRestFollowsAtTheNextStart) {
+  MakeMember();
+  const auto begun = BeginSetAside(*disk_, "cluster");
+  ASSERT_TRUE(begun.ok()) << begun.status().message();
+  EXPECT_EQ(*begun, "set-back-1");
+  EXPECT_FALSE(Has("cluster"));
+  EXPECT_TRUE(Has("wal"));
+  for (int start = 0; start < 2; ++start) {  // the first may be cut short anywhere
+    const auto finished = FinishSetAside(*disk_, "cluster");
+    ASSERT_TRUE(finished.ok()) << finished.status().message();
+    EXPECT_EQ(*finished, "set-back-1");
+    for (const char* name : {"set-back-1/cluster", "set-back-1/peers", "set-back-1/wal", "lock", "lost+found"}) {
+      EXPECT_TRUE(Has(name)) << name;
+    }
+    EXPECT_FALSE(Has("wal"));
+  }
+}
+
+TEST_F(SetAsideTest, ItMayHappenAgain) {
+  for (const char* folder : {"set-back-1", "set-back-2"}) {
+    MakeMember();
+    EXPECT_EQ(BeginSetAside(*disk_, "cluster").value(), folder);
+    EXPECT_EQ(FinishSetAside(*disk_, "cluster").value(), folder);
+  }
+  EXPECT_TRUE(Has("set-back-1/wal"));
+  EXPECT_TRUE(Has("set-back-2/wal"));
+}
+
+TEST_F(SetAsideTest, ARecoveryThatIsCutShortAfterAnyStepGoesOn) {
+  const std::vector<std::pair<std::string, std::string>> steps = {{"cluster", "recovery/cluster"},
+                                                                  {"peers", "recovery/peers"},
+                                                                  {"wal", "recovery/wal"},
+                                                                  {"recovery/new", "recovery/.arriving"},
+                                                                  {"recovery/.arriving/cluster", "cluster"},
+                                                                  {"recovery/.arriving/wal", "wal"}};
+  for (std::size_t done = 0; done <= steps.size(); ++done) {
+    fs::remove_all(fs::path(root_) / "wal");
+    MakeMember();
+    fs::create_directories(fs::path(root_) / "recovery/new.part/wal/recovered");
+    std::ofstream(fs::path(root_) / "recovery/new.part/cluster") << "new";
+    EXPECT_EQ(FinishRecovery(*disk_).value(), std::nullopt) << "it is not whole yet";
+    ASSERT_TRUE(disk_->Rename("recovery/new.part", kRecoveredDirectory).ok());
+    for (std::size_t i = 0; i < done; ++i) ASSERT_TRUE(disk_->Rename(steps[i].first, steps[i].second).ok());
+    const std::string kept = "before-recovery-" + std::to_string(done + 1);
+    EXPECT_EQ(FinishRecovery(*disk_).value(), kept);
+    EXPECT_EQ(fs::file_size(fs::path(root_) / "cluster"), 3u);
+    EXPECT_TRUE(Has("wal/recovered") && !Has("peers") && Has(kept + "/cluster") && Has(kept + "/wal")) << done;
+  }
+}
+
+}  // namespace
+}  // namespace quorate::server

@@ -1,0 +1,42 @@
+// Reception: answers those who call on the peer port with an empty data directory (join.h), and makes the place of a
+// member free that comes back without its directory.
+//
+// Made by Node, asked by the transport. Thread rule: the reactor's thread.
+//
+// Invariants:
+//  1. Nobody is given an id that was seen alive before: it would vote without what that one promised.
+//  2. Nothing is noted against the old member but through the log. So without a majority its disk may still come back.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "host/group_host.h"
+#include "node/membership/join.h"
+#include "node/membership/set_back_members.h"
+
+namespace quorate::server {
+
+class Reception {
+ public:
+  struct Peers {
+    std::function<bool(ReplicaId)> linked;  // now
+    std::function<bool(ReplicaId)> met;     // ever, by this member or by one that told it
+  };
+  Reception(const ServeConfig& config, host::GroupHost& host, SetBackMembers& replacer, Peers peers);
+
+  std::string Answer(std::string_view question);  // empty: this member cannot say now
+
+ private:
+  JoinHost Known(const JoinRequest& asking) const;
+  Standing OfFounder(const Claim& claim) const;
+  Standing MakeRoom(const JoinRequest& who);
+
+  const ServeConfig& config_;
+  host::GroupHost& host_;
+  SetBackMembers& replacer_;
+  const Peers peers_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,51 @@
+#include "node/membership/relocation.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "base/log.h"
+
+namespace quorate::server {
+
+std::map<ReplicaId, HostPort> OtherAddresses(const ServeConfig& config) {
+  std::map<ReplicaId, HostPort> others;
+  for (const Member& member : config.members) {
+    for (const Member& listed : config.listed) {
+      if (listed.name == member.name && listed.peer != member.peer) others[member.id] = listed.peer;
+    }
+  }
+  return others;
+}
+
+void Relocation::Tick() {
+  if (done_ || proposing_ || !host_.present().now() || host_.machine().feature_level() < coord::kMembersLevel) return;
+  const std::vector<coord::MemberInfo> members = host_.machine().members();
+  if (std::none_of(members.begin(), members.end(), [this](const auto& one) { return one.id == config_.self; })) return;
+  const auto holder = [&members](const std::string& url) {
+    for (const coord::MemberInfo& member : members) {
+      if (std::find(member.peer_urls.begin(), member.peer_urls.end(), url) != member.peer_urls.end()) return member.id;
+    }
+    return ReplicaId();
+  };
+  std::string url = PeerUrl(config_, config_.advertise_peer);
+  done_ = holder(url) == config_.self;
+  if (done_) return;
+  // The table gives no URL to two, so members that have swapped addresses would wait for each other. Another spelling
+  // of the new one lets go of the old one.
+  if (holder(url)) url += '/';
+  if (holder(url)) return;
+  proposing_ = true;
+  coord::RequestContext context;
+  context.who = coord::ServerIdentity();
+  host_.backend().Propose(
+      context, coord::Command{{}, coord::UpdateMember{config_.self, {url}}},
+      [this, url, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::CommandOutcome>& outcome) {
+        if (alive.expired()) return;
+        proposing_ = false;
+        if (outcome.ok() && outcome->status.ok())
+          LogInfo("member " + config_.name + " has moved: the others reach it at " + url);
+      });
+}
+
+}  // namespace quorate::server

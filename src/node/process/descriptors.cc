@@ -1,0 +1,51 @@
+#include "node/process/descriptors.h"
+
+#include <dirent.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+
+#include "net/listener.h"
+#include "store/engine_rocksdb/rocks_engine.h"
+
+namespace quorate::server {
+namespace {
+
+// Segments, snapshots, links, handshakes under way (TcpTransportOptions::handshakes_max), RocksDB's own files.
+constexpr std::uint64_t kOwn = 192;
+constexpr std::uint64_t kOfAnEdge = 6;  // two epoll sets, two rings, a timer, a wake-up
+constexpr std::uint64_t kAdmin = 32;
+constexpr std::uint64_t kClientsMin = 16;
+constexpr int kKeyspaceFilesMin = 32;
+
+}  // namespace
+
+DescriptorPlan PlanDescriptors(std::uint64_t limit, std::size_t edges) {
+  const std::uint64_t keyspace =
+      std::clamp<std::uint64_t>(limit / 4, kKeyspaceFilesMin, store::RocksOptions{}.open_files_max);
+  const std::uint64_t taken = kOwn + kAdmin + keyspace + edges * kOfAnEdge;
+  const std::uint64_t left = limit > taken + kClientsMin ? limit - taken : kClientsMin;
+  return {std::min<std::uint64_t>(left, net::ServerLimits{}.max_connections), kAdmin, static_cast<int>(keyspace)};
+}
+
+std::uint64_t RaiseDescriptorLimit() {
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return 1024;
+  if (limit.rlim_cur < limit.rlim_max) {
+    const rlimit raised{limit.rlim_max, limit.rlim_max};
+    if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
+  }
+  return limit.rlim_cur;
+}
+
+std::uint64_t OpenFiles() {
+  DIR* directory = ::opendir("/proc/self/fd");
+  if (directory == nullptr) return 0;
+  std::uint64_t entries = 0;
+  while (::readdir(directory) != nullptr) ++entries;
+  ::closedir(directory);
+  constexpr std::uint64_t kNotFiles = 3;  // ".", "..", and the directory itself
+  return entries - kNotFiles;
+}
+
+}  // namespace quorate::server

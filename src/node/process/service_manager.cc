@@ -1,0 +1,119 @@
+#include "node/process/service_manager.h"
+
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstddef>
+#include <cstdlib>
+#include <cstring>
+#include <optional>
+#include <utility>
+
+#include "base/log.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr auto kMoreTimeEvery = std::chrono::seconds(5);
+constexpr std::string_view kMoreTime = "EXTEND_TIMEOUT_USEC=30000000";
+
+// Gone from the environment afterwards.
+std::string TakeVariable(const char* name) {
+  const char* const value = std::getenv(name);
+  std::string taken = value == nullptr ? "" : value;
+  ::unsetenv(name);
+  return taken;
+}
+
+std::optional<std::uint64_t> ReadNumber(const std::string& digits) {
+  std::uint64_t number = 0;
+  const char* const end = digits.data() + digits.size();
+  const auto [read, error] = std::from_chars(digits.data(), end, number);
+  if (digits.empty() || error != std::errc() || read != end) return std::nullopt;
+  return number;
+}
+
+// -1: there is no such socket. A name that begins with '@' is abstract: no file (unix(7)).
+int Connect(const std::string& name) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  if ((name[0] != '/' && name[0] != '@') || name.size() >= sizeof address.sun_path) return -1;
+  std::memcpy(address.sun_path, name.data(), name.size());
+  if (name[0] == '@') address.sun_path[0] = '\0';
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size() + (name[0] == '/' ? 1 : 0));
+  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd >= 0 && ::connect(fd, reinterpret_cast<const sockaddr*>(&address), size) == 0) return fd;
+  if (fd >= 0) ::close(fd);
+  return -1;
+}
+
+}  // namespace
+
+ServiceManager::ServiceManager() {
+  const std::string name = TakeVariable("NOTIFY_SOCKET");
+  const std::optional<std::uint64_t> watchdog_us = ReadNumber(TakeVariable("WATCHDOG_USEC"));
+  const std::string watched = TakeVariable("WATCHDOG_PID");
+  if (name.empty()) return;
+  socket_ = Connect(name);
+  if (!listens()) LogWarn("NOTIFY_SOCKET names no socket that can be reached: " + name);
+  if (watched.empty() || watched == std::to_string(::getpid())) watchdog_ns_ = watchdog_us.value_or(0) * 1000;
+}
+
+ServiceManager::~ServiceManager() {
+  if (listens()) ::close(socket_);
+}
+
+bool ServiceManager::Send(std::string_view lines) const {
+  return !listens() || ::send(socket_, lines.data(), lines.size(), MSG_NOSIGNAL | MSG_DONTWAIT) >= 0;
+}
+
+void ServiceManager::Say(const std::string& status) {
+  if (!listens() || stopping_ || (status == status_ && !ready_untold_)) return;
+  std::string line = status;
+  std::replace(line.begin(), line.end(), '\n', ' ');
+  if (!Send((ready_untold_ ? "READY=1\nSTATUS=" : "STATUS=") + line)) return;
+  status_ = status;
+  ready_untold_ = false;
+}
+
+void ServiceManager::Ready() {
+  ready_untold_ = true;
+  Say(status_);
+}
+
+void ServiceManager::Stopping() {
+  stopping_ = true;
+  Send("STOPPING=1\nSTATUS=stopping");
+}
+
+void ServiceManager::Watch(env::Executor& executor) {
+  if (!listens() || watchdog_ns_ == 0) return;
+  Send("WATCHDOG=1");
+  executor.After(watchdog_ns_ / 2, [this, &executor] { Watch(executor); });
+}
+
+ServiceManager::AtWork::AtWork(const ServiceManager& manager) {
+  if (manager.listens()) thread_ = std::thread([this, &manager] { Run(manager); });
+}
+
+ServiceManager::AtWork::~AtWork() {
+  if (!thread_.joinable()) return;
+  {
+    const std::lock_guard lock(mutex_);
+    over_ = true;
+  }
+  ends_.notify_one();
+  thread_.join();
+}
+
+void ServiceManager::AtWork::Run(const ServiceManager& manager) {
+  std::unique_lock lock(mutex_);
+  do manager.Send(kMoreTime);
+  while (!ends_.wait_for(lock, kMoreTimeEvery, [this] { return over_; }));
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,127 @@
+// The test plays systemd: it has the socket, and reads what a server says.
+#include "node/process/service_manager.h"
+
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <cstddef>
+#include <cstdlib>
+#include <cstring>
+#include <optional>
+#include <string>
+
+#include "env/posix/asio_executor.h"
+
+namespace quorate::server {
+namespace {
+
+class Systemd {
+ public:
+  // `name` as NOTIFY_SOCKET has it: a path, or '@' and an abstract name.
+  explicit Systemd(const std::string& name) : path_(name[0] == '/' ? name : ""), fd_(::socket(AF_UNIX, SOCK_DGRAM, 0)) {
+    sockaddr_un address{};
+    address.sun_family = AF_UNIX;
+    std::memcpy(address.sun_path, name.data(), name.size());
+    if (name[0] == '@') address.sun_path[0] = '\0';
+    const std::size_t size = offsetof(sockaddr_un, sun_path) + name.size();
+    EXPECT_EQ(::bind(fd_, reinterpret_cast<const sockaddr*>(&address), static_cast<socklen_t>(size)), 0) << name;
+    const timeval minute{60, 0};
+    ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &minute, sizeof minute);
+    ::setenv("NOTIFY_SOCKET", name.c_str(), 1);
+  }
+  ~Systemd() {
+    ::close(fd_);
+    if (!path_.empty()) ::unlink(path_.c_str());
+  }
+  std::string Hear(int flags = 0) const {
+    char buffer[4096];
+    const ssize_t size = ::recv(fd_, buffer, sizeof buffer, flags);
+    return size < 0 ? "nothing" : std::string(buffer, static_cast<std::size_t>(size));
+  }
+
+ private:
+  const std::string path_;
+  const int fd_;
+};
+
+std::string FreeName(char first, const std::string& what) {
+  return first + ("tmp/quorate-" + what + "-" + std::to_string(::getpid()));
+}
+
+TEST(ServiceManagerTest, HearsWhatTheServerDoesOnAnySocket) {
+  for (const char first : {'/', '@'}) {
+    const Systemd systemd(FreeName(first, "notify"));
+    ServiceManager manager;
+    ASSERT_TRUE(manager.listens());
+    manager.Say("reading\nthe log");
+    manager.Say("reading\nthe log");
+    manager.Say("waits for a leader");
+    manager.Ready();
+    manager.Say("serves");
+    manager.Stopping();
+    manager.Say("serves still");
+    EXPECT_EQ(systemd.Hear(), "STATUS=reading the log");
+    EXPECT_EQ(systemd.Hear(), "STATUS=waits for a leader");
+    EXPECT_EQ(systemd.Hear(), "READY=1\nSTATUS=waits for a leader");
+    EXPECT_EQ(systemd.Hear(), "STATUS=serves");
+    EXPECT_EQ(systemd.Hear(), "STOPPING=1\nSTATUS=stopping");
+    EXPECT_EQ(systemd.Hear(MSG_DONTWAIT), "nothing");
+  }
+}
+
+TEST(ServiceManagerTest, IsNobodyElsesBusiness) {
+  const Systemd systemd(FreeName('@', "mine"));
+  ::setenv("WATCHDOG_USEC", "1000", 1);
+  ::setenv("WATCHDOG_PID", "1", 1);  // of another process
+  env::AsioExecutor executor;
+  {
+    ServiceManager manager;
+    for (const char* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"}) EXPECT_EQ(std::getenv(name), nullptr);
+    manager.Watch(executor);
+  }
+  EXPECT_EQ(systemd.Hear(MSG_DONTWAIT), "nothing");
+  ServiceManager none;
+  EXPECT_FALSE(none.listens());
+  none.Ready();
+  const ServiceManager::AtWork work(none);
+  for (const char* wrong : {"relative", "/no/such/socket", "vsock:2:1234"}) {
+    ::setenv("NOTIFY_SOCKET", wrong, 1);
+    EXPECT_FALSE(ServiceManager().listens()) << wrong;
+  }
+}
+
+TEST(ServiceManagerTest, WatchesAsLongAsTheLoopTurns) {
+  const Systemd systemd(FreeName('@', "watchdog"));
+  ::setenv("WATCHDOG_USEC", "2000", 1);
+  ServiceManager manager;
+  env::AsioExecutor executor;
+  manager.Watch(executor);
+  EXPECT_EQ(systemd.Hear(), "WATCHDOG=1");
+  EXPECT_EQ(systemd.Hear(MSG_DONTWAIT), "nothing");
+  executor.After(20'000'000, [&] { executor.Stop(); });
+  executor.Run();
+  EXPECT_EQ(systemd.Hear(), "WATCHDOG=1");
+}
+
+TEST(ServiceManagerTest, GivesMoreTimeToWhoIsAtWork) {
+  const Systemd systemd(FreeName('@', "work"));
+  const ServiceManager manager;
+  const ServiceManager::AtWork work(manager);
+  EXPECT_EQ(systemd.Hear(), "EXTEND_TIMEOUT_USEC=30000000");
+}
+
+TEST(ServiceManagerTest, DoesNotHoldTheServerUpWhenItDoesNotRead) {
+  const Systemd systemd(FreeName('@', "deaf"));
+  ServiceManager manager;
+  for (int i = 0; i < 10'000; ++i) manager.Say(std::to_string(i));
+  manager.Ready();
+  while (systemd.Hear(MSG_DONTWAIT) != "nothing") {
+  }
+  manager.Say("waits");
+  EXPECT_EQ(systemd.Hear(), "READY=1\nSTATUS=waits") << "told again, since it was not heard";
+}
+
+}  // namespace
+}  // namespace quorate::server
