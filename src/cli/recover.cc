@@ -1,10 +1,11 @@
 // `quorate recover`: go on with one member when most are lost for good.
-#include "server/restore/recover.h"
+#include "backup/restore/recover.h"
 
 #include <CLI/CLI.hpp>
 #include <memory>
 #include <string>
 
+#include "backup/restore/restore_spaces.h"
 #include "base/quantities.h"
 #include "cli/commands.h"
 #include "cli/connection.h"
@@ -12,7 +13,6 @@
 #include "cli/output.h"
 #include "cli/start_command.h"
 #include "cli/typed.h"
-#include "server/restore/restore_spaces.h"
 
 namespace quorate::cli {
 namespace {

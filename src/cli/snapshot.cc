@@ -14,6 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "backup/etcd/state.h"
+#include "backup/restore/restore_spaces.h"
 #include "cli/backup_folder.h"
 #include "cli/commands.h"
 #include "cli/connection.h"
@@ -26,8 +28,6 @@
 #include "coord/space/rows.h"
 #include "host/snapshot_check.h"
 #include "replica/snapshot_file.h"
-#include "server/etcd_file/state.h"
-#include "server/restore/restore_spaces.h"
 #include "store/engine.h"
 #include "store/record.h"
 

@@ -11,14 +11,14 @@
 #include <system_error>
 #include <vector>
 
+#include "backup/restore/restore.h"
+#include "backup/restore/restore_spaces.h"
 #include "cli/commands.h"
 #include "cli/connection.h"
 #include "cli/json.h"
 #include "cli/snapshot_parts.h"
 #include "cli/start_command.h"
 #include "node/config/config.h"
-#include "server/restore/restore.h"
-#include "server/restore/restore_spaces.h"
 
 namespace quorate::cli {
 namespace {

@@ -6,12 +6,12 @@
 #include <system_error>
 #include <vector>
 
+#include "backup/restore/verify.h"
 #include "cli/backup_folder.h"
 #include "cli/connection.h"
 #include "cli/json.h"
 #include "cli/output.h"
 #include "cli/snapshot_parts.h"
-#include "server/restore/verify.h"
 
 namespace quorate::cli {
 namespace {

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "backup/etcd/download.h"
 #include "base/log.h"
 #include "base/version.h"
 #include "env/posix/asio_executor.h"
@@ -36,7 +37,6 @@
 #include "node/process/service_manager.h"
 #include "replica/snapshot_directory.h"
 #include "server/consul/port.h"
-#include "server/etcd_file/download.h"
 #include "server/ports/early_port.h"
 #include "server/ports/serving.h"
 #include "server/spaces/fleet_node.h"

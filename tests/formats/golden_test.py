@@ -228,7 +228,7 @@ def a_snapshot_file_is_restored():
 
 
 def records_of_several_models_are_restored_and_given_on():
-    """tests/formats/record-2.snap is written, and read more closely, by src/server/restore/record_formats_test.cc."""
+    """tests/formats/record-2.snap is written, and read more closely, by src/backup/restore/record_formats_test.cc."""
     golden = (HERE / "record-2.snap").read_bytes()
     with Cluster(1, start=False) as cluster:
         member = cluster.members[0]

@@ -13,8 +13,8 @@ set(decoders
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/websocket.cc
     net/websocket_exchange.cc net/h1_response_parser.cc net/ip_address.cc base/nearest.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
-    node/membership/join_codec.cc server/etcd_file/buckets.cc server/etcd_file/log.cc server/etcd_file/log_records.cc server/etcd_file/pages.cc
-    server/etcd_file/plan.cc server/etcd_file/reader.cc server/etcd_file/requests.cc server/etcd_file/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
+    node/membership/join_codec.cc backup/etcd/buckets.cc backup/etcd/log.cc backup/etcd/log_records.cc backup/etcd/pages.cc
+    backup/etcd/plan.cc backup/etcd/reader.cc backup/etcd/requests.cc backup/etcd/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
     wal/format.cc wal/segment_scan.cc)
 list(TRANSFORM decoders PREPEND ${CMAKE_SOURCE_DIR}/src/)
 
@@ -23,7 +23,7 @@ find_library(URING_LIBRARY NAMES liburing.a uring REQUIRED)
 add_library(fuzz_decoders STATIC ${decoders} main.cc)
 set_target_properties(fuzz_decoders PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 11)  # a third of the time
 # Names of their own that others have, too.
-set(apart base/probe.cc base/quantities.cc env/past_starts.cc env/peer_memory.cc env/posix/pem_file.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc replica/snapshot_message.cc server/etcd_file/buckets.cc server/etcd_file/log.cc server/etcd_file/log_records.cc server/etcd_file/requests.cc server/etcd_file/state.cc
+set(apart base/probe.cc base/quantities.cc env/past_starts.cc env/peer_memory.cc env/posix/pem_file.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc replica/snapshot_message.cc backup/etcd/buckets.cc backup/etcd/log.cc backup/etcd/log_records.cc backup/etcd/requests.cc backup/etcd/state.cc
           store/record.cc store/write_buffer.cc)
 list(TRANSFORM apart PREPEND ${CMAKE_SOURCE_DIR}/src/)
 set_source_files_properties(${apart} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -70,7 +70,7 @@ fuzz_rest_of(spaces worker spaces spaces/*)
 set(parsers
     cli/zookeeper/formats.cc cli/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
-    node/directory/data_directory.cc server/restore/space_file.cc
+    node/directory/data_directory.cc backup/restore/space_file.cc
     server/health/cluster_checks.cc server/health/diagnosis.cc server/health/finding.cc server/health/member_checks.cc
     server/health/access.cc server/health/integrity_checks.cc server/health/quorum_checks.cc server/health/vitals.cc
     frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/auth/subject.cc node/config/zookeeper/properties.cc

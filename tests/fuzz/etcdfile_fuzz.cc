@@ -4,17 +4,17 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "backup/etcd/buckets.h"
+#include "backup/etcd/log.h"
+#include "backup/etcd/plan.h"
+#include "backup/etcd/requests.h"
+#include "backup/etcd/state.h"
 #include "base/codec.h"
 #include "etcd/kv.pb.h"
 #include "etcd/stored_lease.pb.h"
 #include "etcd/stored_request.pb.h"
 #include "fuzz/memory_file.h"
 #include "fuzz/target.h"
-#include "server/etcd_file/buckets.h"
-#include "server/etcd_file/log.h"
-#include "server/etcd_file/plan.h"
-#include "server/etcd_file/requests.h"
-#include "server/etcd_file/state.h"
 #include "store/engine.h"
 
 namespace quorate::fuzz {

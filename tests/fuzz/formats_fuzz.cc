@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "backup/restore/space_file.h"
 #include "base/codec.h"
 #include "base/quantities.h"
 #include "cli/zookeeper/formats.h"
@@ -19,7 +20,6 @@
 #include "node/config/zookeeper/java_properties.h"
 #include "node/directory/data_directory.h"
 #include "server/health/diagnosis.h"
-#include "server/restore/space_file.h"
 #include "txn/sql/names.h"
 #include "txn/sql/report.h"
 

@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "backup/etcd/reader.h"
+#include "backup/restore/restore.h"
 #include "base/crc32c.h"
 #include "base/quantities.h"
 #include "cli/endpoint_print.h"
@@ -16,8 +18,6 @@
 #include "cli/etcdctl/show.h"
 #include "cli/fields.h"
 #include "cli/snapshot_parts.h"
-#include "server/etcd_file/reader.h"
-#include "server/restore/restore.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

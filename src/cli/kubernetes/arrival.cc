@@ -4,10 +4,10 @@
 #include <system_error>
 #include <utility>
 
+#include "backup/restore/restore.h"
 #include "base/log.h"
 #include "cli/json.h"
 #include "env/posix/os_random.h"
-#include "server/restore/restore.h"
 
 namespace quorate::cli::kubernetes {
 namespace {

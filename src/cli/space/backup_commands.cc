@@ -7,6 +7,10 @@
 #include <optional>
 #include <utility>
 
+#include "backup/restore/part.h"
+#include "backup/restore/recover.h"
+#include "backup/restore/restore_etcd.h"
+#include "backup/restore/restore_spaces.h"
 #include "base/quantities.h"
 #include "cli/interrupt.h"
 #include "cli/json.h"
@@ -17,10 +21,6 @@
 #include "cli/table.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
-#include "server/restore/part.h"
-#include "server/restore/recover.h"
-#include "server/restore/restore_etcd.h"
-#include "server/restore/restore_spaces.h"
 #include "server/spaces/messages.h"
 #include "spaces/manager/nursery.h"
 

@@ -5,9 +5,9 @@
 
 #include <string>
 
+#include "backup/restore/restore_source.h"
 #include "client/etcd_client.h"
 #include "quorate/backups.pb.h"
-#include "server/restore/restore_source.h"
 
 namespace quorate::cli::space {
 

@@ -1,4 +1,4 @@
-// PartStream: a group's state on this node, pinned, as one part of a file of spaces (server/restore/space_file.h).
+// PartStream: a group's state on this node, pinned, as one part of a file of spaces (backup/restore/space_file.h).
 //
 // Made by Pins and DeletedSpaces. Thread rule: the home thread; `done` is not called once this is destroyed.
 #pragma once
@@ -6,8 +6,8 @@
 #include <functional>
 #include <memory>
 
+#include "backup/restore/space_file.h"
 #include "host/group_host.h"
-#include "server/restore/space_file.h"
 #include "wal/log.h"
 
 namespace quorate::server::spaces {

@@ -1,0 +1,2 @@
+quorate_library(backup DEPS quorate_node quorate_spaces)
+quorate_tests(backup)

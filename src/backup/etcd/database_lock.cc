@@ -1,0 +1,25 @@
+#include "backup/etcd/database_lock.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <cerrno>
+
+namespace quorate::server::etcd_file {
+
+Result<DatabaseLock> DatabaseLock::Take(const std::string& path) {
+  DatabaseLock lock(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (lock.file_ >= 0 && flock(lock.file_, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    return Status::FailedPrecondition(
+        "an etcd runs on " + path +
+        ": stop it first, or copy it while it serves: quorate import etcd ITS-ENDPOINT --to OURS (host:port each)");
+  }
+  return lock;
+}
+
+DatabaseLock::~DatabaseLock() {
+  if (file_ >= 0) close(file_);
+}
+
+}  // namespace quorate::server::etcd_file

@@ -1,0 +1,227 @@
+#include "backup/restore/restore_etcd.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "backup/etcd/directory.h"
+#include "backup/etcd/requests.h"
+#include "backup/etcd/state.h"
+#include "base/codec.h"
+#include "base/quantities.h"
+#include "coord/session/record.h"
+#include "frontend/etcd/auth/passwords.h"
+#include "store/engine.h"
+#include "store/state_hash.h"
+
+namespace quorate::server {
+namespace {
+
+using etcd_file::EtcdDirectory;
+using etcd_file::EtcdState;
+using replica::SnapshotRow;
+
+constexpr std::size_t kSaltBytes = 16;
+constexpr std::uint64_t kNsPerMs = 1'000'000;
+
+// The same whoever restores the log, so that all members come to one state.
+std::string HashLoggedPassword(const std::string& password, std::uint64_t cluster, std::uint64_t index, int cost) {
+  Writer w;
+  w.PutBytes("password in etcd's log");
+  w.Put64(cluster);
+  w.Put64(index);
+  replica::Sha256 sha;
+  sha.Add(w.str());
+  return frontend::etcd::HashPassword(password, cost, sha.Digest().substr(0, kSaltBytes));
+}
+
+// What leases have left after their leader's notes. No command can say it, so it is put into their rows.
+class LeasesLeft {
+ public:
+  void Set(std::int64_t lease, std::int64_t seconds) { left_[lease] = seconds; }
+  void Forget(std::int64_t lease) { left_.erase(lease); }
+  bool empty() const { return left_.empty(); }
+
+  // Returns what that adds to the state's hash, modulo 2^64.
+  std::uint64_t PutInto(std::vector<SnapshotRow>* rows) const {
+    std::uint64_t change = 0;
+    for (SnapshotRow& row : *rows) {
+      if (row.table != static_cast<std::uint8_t>(store::Table::kSession)) continue;
+      const auto left = left_.find(static_cast<std::int64_t>(Reader(row.key).GetOrdered64()));
+      std::optional<coord::SessionRecord> session = coord::DecodeSession(row.value.view());
+      if (left == left_.end() || !session) continue;
+      session->deadline_ns =
+          left->second > 0 ? static_cast<std::uint64_t>(left->second) * kNsPerSecond : session->ttl_ms * kNsPerMs;
+      const Bytes changed(coord::EncodeSession(*session));
+      change += store::RecordHash(store::Table::kSession, row.key, changed.view()) -
+                store::RecordHash(store::Table::kSession, row.key, row.value.view());
+      row.value = changed;
+    }
+    return change;
+  }
+
+ private:
+  std::map<std::int64_t, std::int64_t> left_;  // seconds; 0: all of it
+};
+
+// Executes the log on the database's state. As long as nothing in the log changes that, it is what it was.
+class LogReplay {
+ public:
+  LogReplay(const RestoreOptions& options, std::shared_ptr<const EtcdDirectory> directory,
+            std::shared_ptr<EtcdState> state, std::string scratch)
+      : options_(options), directory_(std::move(directory)), state_(std::move(state)), scratch_(std::move(scratch)) {}
+
+  Status Execute(std::uint64_t index, std::uint64_t cluster, std::string_view request) {
+    const auto hash = [&](const std::string& password) {
+      return HashLoggedPassword(password, cluster, index, options_.config.bcrypt_cost);
+    };
+    Result<etcd_file::LoggedRequest> logged = etcd_file::DecodeRequest(request, hash);
+    if (!logged.ok()) {
+      return Status(logged.status().code(), "entry " + std::to_string(index) + ": " + logged.status().message());
+    }
+    if (!logged->command && logged->leases.empty()) return Status::Ok();
+    if (machine_ == nullptr) RETURN_IF_ERROR(Begin());
+    for (const etcd_file::LeaseLeft& lease : logged->leases) {
+      if (HasLease(lease.id)) left_->Set(lease.id, lease.seconds);
+    }
+    if (!logged->command) return Status::Ok();
+    const auto* grant = std::get_if<coord::LeaseGrantRequest>(&logged->command->body);
+    if (grant != nullptr && !HasLease(grant->id)) left_->Forget(grant->id);
+    ++executed_;
+    return Apply(*logged->command);
+  }
+
+  std::uint64_t executed() const { return executed_; }
+
+  Result<OldState> State() {
+    OldState old;
+    old.header = state_->header();
+    if (machine_ == nullptr) {
+      old.walk = [state = state_, locked = directory_](const Visit& visit) { return state->Walk(visit); };
+      return old;
+    }
+    old.header.revision = machine_->machine().revision();
+    old.header.state_hash = machine_->machine().StateHash();
+    old.walk = [machine = machine_, left = left_](const Visit& visit) {
+      return machine->Walk([&](std::vector<SnapshotRow> rows) {
+        left->PutInto(&rows);
+        return visit(std::move(rows));
+      });
+    };
+    if (left_->empty()) return old;
+    RETURN_IF_ERROR(machine_->Walk([&](std::vector<SnapshotRow> rows) {
+      old.header.state_hash += left_->PutInto(&rows);
+      return Status::Ok();
+    }));
+    return old;
+  }
+
+ private:
+  Status Begin() {
+    Result<std::unique_ptr<ReplayMachine>> machine = ReplayMachine::Open(scratch_);
+    if (!machine.ok()) return machine.status();
+    machine_ = *std::move(machine);
+    last_ = state_->header().meta.last;
+    RETURN_IF_ERROR(machine_->Install(last_, state_->header().state_hash,
+                                      [this](const Visit& visit) { return state_->Walk(visit); }));
+    for (const coord::Alarm& alarm : directory_->alarms()) {  // an etcd without room refuses to write
+      coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
+      raise.envelope.auth_revision = coord::kServerAuthRevision;
+      RETURN_IF_ERROR(Apply(raise));
+    }
+    return Status::Ok();
+  }
+
+  // Numbered anew: only what changes something is executed.
+  Status Apply(const coord::Command& command) {
+    last_ = last_.Next();
+    consensus::Entry entry;
+    entry.index = last_;
+    entry.kind = consensus::EntryKind::kCommand;
+    entry.payload = Bytes(coord::EncodeCommand(command));
+    return machine_->Apply(entry);
+  }
+
+  bool HasLease(std::int64_t id) const { return machine_->machine().Lease(id, false).has_value(); }
+
+  const RestoreOptions& options_;
+  const std::shared_ptr<const EtcdDirectory> directory_;
+  const std::shared_ptr<EtcdState> state_;
+  const std::string scratch_;
+  std::shared_ptr<ReplayMachine> machine_;
+  const std::shared_ptr<LeasesLeft> left_ = std::make_shared<LeasesLeft>();
+  LogIndex last_;
+  std::uint64_t executed_ = 0;
+};
+
+using Directories = std::vector<std::shared_ptr<EtcdDirectory>>;
+
+std::string EndOf(const EtcdDirectory& directory) {
+  const etcd_file::LogEnd end = directory.end();
+  return directory.path() + " ends with entry " + std::to_string(end.index) + " of term " + std::to_string(end.term);
+}
+
+Result<Directories> Open(const RestoreOptions& options) {
+  Directories directories;
+  for (std::size_t i = 0; i < options.etcd_directories.size(); ++i) {
+    const std::string log = i < options.etcd_wal_directories.size() ? options.etcd_wal_directories[i] : std::string();
+    Result<std::unique_ptr<EtcdDirectory>> directory = EtcdDirectory::Open(options.etcd_directories[i], log);
+    if (!directory.ok()) return directory.status();
+    directories.push_back(*std::move(directory));
+    if (directories.back()->log().cluster() != directories.front()->log().cluster()) {
+      return Status::FailedPrecondition(directories.front()->path() + " and " + directories.back()->path() +
+                                        " are of different clusters");
+    }
+  }
+  return directories;
+}
+
+// What clients have seen a majority has, so that any majority has all of it.
+bool HaveAll(const Directories& directories, const EtcdDirectory& taken) {
+  return taken.voters() > 0 && directories.size() > taken.voters() / 2;
+}
+
+}  // namespace
+
+Result<OldState> FromEtcd(const RestoreOptions& options, const std::string& scratch) {
+  const auto tell = [&options](const std::string& line) {
+    if (options.progress && !line.empty()) options.progress(line);
+  };
+  const Result<Directories> directories = Open(options);
+  if (!directories.ok()) return directories.status();
+  const auto longest = std::max_element(directories->begin(), directories->end(),
+                                        [](const auto& a, const auto& b) { return a->end() < b->end(); });
+  EtcdDirectory& taken = **longest;
+  if (directories->size() > 1) {
+    for (const auto& directory : *directories) tell(EndOf(*directory));
+    tell(taken.path() + " is taken: its log would win an election");
+  }
+  const bool whole = HaveAll(*directories, taken);
+  if (!whole && taken.voters() > 0) {
+    tell("warning: this etcd has " + std::to_string(taken.voters()) + " members; the last writes may be missing from " +
+         std::to_string(directories->size()) + " of their directories. Name more than half of them if you can");
+  }
+  if (!taken.log().torn().empty()) tell(taken.log().torn() + ": a crash cut the log's last record; it does not count");
+
+  Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(taken.database());
+  if (!state.ok()) return state.status();
+  const std::uint64_t cluster = taken.log().cluster();
+  LogReplay replay(options, *longest, *state, scratch);
+  RETURN_IF_ERROR(taken.log().Read(taken.applied(), [&](std::uint64_t index, std::string_view request) {
+    return replay.Execute(index, cluster, request);
+  }));
+  Result<OldState> old = replay.State();
+  if (!old.ok()) return old.status();
+  old->newest = whole;
+  old->header.cluster = ClusterId(cluster);
+  old->header.meta.last = LogIndex(std::max<std::uint64_t>(1, taken.end().index));
+  tell(taken.database() + " ends at entry " + std::to_string(taken.applied()) + "; " +
+       std::to_string(replay.executed()) + " requests of the log behind it were executed");
+  return old;
+}
+
+}  // namespace quorate::server

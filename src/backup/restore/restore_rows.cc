@@ -1,0 +1,103 @@
+#include "backup/restore/restore_rows.h"
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/codec.h"
+#include "coord/consul/restore.h"
+#include "coord/lock/rows.h"
+#include "coord/time/cluster_time.h"
+#include "store/engine.h"
+#include "store/state_hash.h"
+#include "store/timeline.h"
+
+namespace quorate::server {
+namespace {
+
+using replica::SnapshotRow;
+using store::Table;
+
+bool IsOf(const SnapshotRow& row, Table table) {
+  return row.table == static_cast<std::uint8_t>(table);
+}
+
+bool IsOfGrants(const SnapshotRow& row) {
+  const auto is = [&row](coord::LockRow kind) { return row.key.starts_with(static_cast<char>(kind)); };
+  const bool lasts = is(coord::LockRow::kGuard) || is(coord::LockRow::kIncident) || is(coord::LockRow::kCalls);
+  return IsOf(row, Table::kLock) && !lasts;
+}
+
+std::uint64_t HashOf(const SnapshotRow& row) {
+  return store::RecordHash(static_cast<Table>(row.table), row.key, row.value.view());
+}
+
+}  // namespace
+
+void RestoreRows::InsertCompaction(std::vector<SnapshotRow>* out) {
+  inserted_ = true;
+  Writer value;
+  value.PutOrdered64(static_cast<std::uint64_t>(revision_));
+  out->push_back({static_cast<std::uint8_t>(Table::kMeta), std::string(store::kCompactRevisionKey),
+                  Bytes(std::move(value).Take())});
+  hash_change_ += HashOf(out->back());
+}
+
+void RestoreRows::InsertSpaces(std::vector<SnapshotRow>* out) {
+  for (SnapshotRow& row : std::exchange(spaces_, {})) hash_change_ += HashOf(out->emplace_back(std::move(row)));
+}
+
+// The first row of its table: all locks are forgotten, and no token of the old cluster is above the new revision.
+void RestoreRows::InsertTokenBound(std::vector<SnapshotRow>* out) {
+  has_locks_ = true;
+  out->push_back({static_cast<std::uint8_t>(Table::kLock),
+                  std::string(1, static_cast<char>(coord::LockRow::kForgotten)),
+                  Bytes(coord::EncodeFieldsRow(revision_))});
+  hash_change_ += HashOf(out->back());
+}
+
+void RestoreRows::LiftConsul(SnapshotRow row, std::vector<SnapshotRow>* out) {
+  if (!std::exchange(has_consul_, true)) {
+    out->push_back({row.table, std::string(coord::consul::kFloorKey), Bytes(coord::consul::FloorRow(revision_))});
+    hash_change_ += HashOf(out->back());
+  }
+  hash_change_ -= HashOf(row);
+  if (row.key == coord::consul::kFloorKey) return;
+  row.value = Bytes(coord::consul::LiftedRow(row.key, row.value.view(), revision_));
+  hash_change_ += HashOf(out->emplace_back(std::move(row)));
+}
+
+std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
+  std::vector<SnapshotRow> out;
+  out.reserve(rows.size() + 1);
+  for (SnapshotRow& row : rows) {
+    const bool meta = IsOf(row, Table::kMeta);
+    const bool behind =
+        row.table > static_cast<std::uint8_t>(Table::kMeta) || (meta && row.key >= store::kCompactRevisionKey);
+    if (compacted_ && !inserted_ && behind) InsertCompaction(&out);
+    if (!has_locks_ && IsOf(row, Table::kLock)) InsertTokenBound(&out);
+    if (row.table >= static_cast<std::uint8_t>(Table::kSpace)) InsertSpaces(&out);
+    const bool replaced = IsOf(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
+    const bool leader = IsOf(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;  // of the old cluster
+    if (replaced || leader || IsOfGrants(row) || IsOf(row, Table::kMembership) || IsOf(row, Table::kAlarm) ||
+        IsOf(row, Table::kToken) || IsOf(row, Table::kIntent)) {
+      hash_change_ -= HashOf(row);
+      continue;
+    }
+    if (compacted_ && IsOf(row, Table::kConsul)) {
+      LiftConsul(std::move(row), &out);
+    } else {
+      out.push_back(std::move(row));
+    }
+  }
+  return out;
+}
+
+std::vector<SnapshotRow> RestoreRows::End() {
+  std::vector<SnapshotRow> out;
+  if (compacted_ && !inserted_) InsertCompaction(&out);
+  InsertSpaces(&out);
+  return out;
+}
+
+}  // namespace quorate::server

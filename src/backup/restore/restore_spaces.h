@@ -1,0 +1,27 @@
+// The spaces of a cluster that is restored or recovered: each is a new group, placed on the new members.
+//
+// Called by restore.cc and cli/. Blocking; one thread. Invariants: all members that restore the same come to the same
+// table, and that has no space without its state.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "backup/restore/restore_source.h"
+
+namespace quorate::server {
+
+struct OldFleet {
+  coord::FleetPolicy policy;
+  std::vector<std::string> left_out;  // its table has them, and `spaces` does not
+};
+Result<OldFleet> FleetOf(const OldState& old);
+// "a, b and 12 more"
+std::string SomeNames(const std::vector<std::string>& names);
+
+// One for each of old.spaces. Where the members cannot give a space what it asks for, it begins with what they can.
+std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::FleetPolicy& policy,
+                                        const ServeConfig& config);
+std::vector<replica::SnapshotRow> TableOf(const std::vector<coord::Space>& spaces, coord::FleetPolicy policy);
+
+}  // namespace quorate::server
