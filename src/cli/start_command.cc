@@ -2,7 +2,7 @@
 
 #include "cli/output.h"
 #include "cli/typed.h"
-#include "server/health/finding.h"
+#include "monitor/health/finding.h"
 
 namespace quorate::cli {
 

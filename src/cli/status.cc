@@ -18,7 +18,7 @@
 #include "cli/http_get.h"
 #include "cli/json.h"
 #include "cli/table.h"
-#include "server/health/diagnosis.h"
+#include "monitor/health/diagnosis.h"
 
 namespace quorate::cli {
 namespace {

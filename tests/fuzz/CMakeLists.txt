@@ -71,8 +71,8 @@ set(parsers
     cli/zookeeper/formats.cc cli/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
     node/directory/data_directory.cc backup/restore/space_file.cc
-    server/health/cluster_checks.cc server/health/diagnosis.cc server/health/finding.cc server/health/member_checks.cc
-    server/health/access.cc server/health/integrity_checks.cc server/health/quorum_checks.cc server/health/vitals.cc
+    monitor/health/cluster_checks.cc monitor/health/diagnosis.cc monitor/health/finding.cc monitor/health/member_checks.cc
+    monitor/health/access.cc monitor/health/integrity_checks.cc monitor/health/quorum_checks.cc monitor/health/vitals.cc
     frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/auth/subject.cc node/config/zookeeper/properties.cc
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
     node/config/zoo_cfg.cc)

@@ -14,12 +14,12 @@
 #include "frontend/consul/routes/archive.h"
 #include "fuzz/memory_file.h"
 #include "fuzz/parsers.h"
+#include "monitor/health/diagnosis.h"
 #include "net/ip_address.h"
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/ensemble_settings.h"
 #include "node/config/zookeeper/java_properties.h"
 #include "node/directory/data_directory.h"
-#include "server/health/diagnosis.h"
 #include "txn/sql/names.h"
 #include "txn/sql/report.h"
 

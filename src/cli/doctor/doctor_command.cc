@@ -13,7 +13,7 @@
 #include "cli/doctor/print.h"
 #include "cli/settings.h"
 #include "env/posix/posix_clock.h"
-#include "server/health/survey.h"
+#include "monitor/health/survey.h"
 
 namespace quorate::cli {
 namespace doctor {

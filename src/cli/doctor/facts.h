@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "server/health/finding.h"
-#include "server/health/vitals.h"
+#include "monitor/health/finding.h"
+#include "monitor/health/vitals.h"
 
 namespace quorate::cli::doctor {
 

@@ -1,4 +1,4 @@
-// Judging: what the facts mean. What members say is judged by server/health/diagnosis.h; here is what only somebody
+// Judging: what the facts mean. What members say is judged by monitor/health/diagnosis.h; here is what only somebody
 // outside can see: addresses that do not answer, a member that does not run, the folder of backups.
 //
 // Called by `quorate doctor`. Thread rule: pure. Invariant: when no member could be asked, the verdict is critical.
@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cli/doctor/facts.h"
-#include "server/health/diagnosis.h"
+#include "monitor/health/diagnosis.h"
 
 namespace quorate::cli::doctor {
 

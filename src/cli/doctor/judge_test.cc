@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "cli/doctor/print.h"
-#include "server/health/vitals_testing.h"
+#include "monitor/health/vitals_testing.h"
 
 namespace quorate::cli::doctor {
 namespace {

@@ -14,8 +14,8 @@
 #include <system_error>
 
 #include "cli/doctor/gather.h"
+#include "monitor/health/survey.h"
 #include "node/directory/data_directory.h"
-#include "server/health/survey.h"
 
 namespace quorate::cli::doctor {
 namespace {

@@ -7,12 +7,12 @@
 #include "frontend/consul/api.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/request.h"
+#include "monitor/metrics/exposition.h"
 #include "net/listener.h"
 #include "node/config/consul_settings.h"
 #include "node/config/secrets.h"
 #include "server/consul/checks/runner.h"
 #include "server/consul/dns/port.h"
-#include "server/metrics/exposition.h"
 #include "store/engine_rocksdb/work_pool.h"
 
 namespace quorate::server::consul {

@@ -13,12 +13,12 @@
 #include "frontend/etcd/calls/local_call.h"
 #include "frontend/etcd/http/gateway.h"
 #include "frontend/etcd/transactions/transactions_service.h"
+#include "monitor/metrics/exposition.h"
+#include "monitor/metrics/recovery_report.h"
 #include "net/listener.h"
 #include "net/reactor.h"
 #include "node/config/secrets.h"
 #include "server/databases/drivers_process.h"
-#include "server/databases/recovery_report.h"
-#include "server/metrics/exposition.h"
 
 namespace quorate::server {
 namespace {

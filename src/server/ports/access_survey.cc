@@ -6,10 +6,10 @@
 #include "base/log.h"
 #include "coord/auth/auth.h"
 #include "coord/znode/tree.h"
+#include "node/config/admin_access.h"
 #include "node/config/consul_settings.h"
 #include "node/config/own_ports.h"
 #include "node/config/zookeeper/settings.h"
-#include "server/ports/http_policy.h"
 
 namespace quorate::server {
 namespace {

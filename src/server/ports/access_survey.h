@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "host/group_host.h"
+#include "monitor/health/access.h"
 #include "node/config/config.h"
-#include "server/health/access.h"
 #include "spaces/manager/fleet.h"
 
 namespace quorate::server {

@@ -2,13 +2,14 @@
 
 #include <utility>
 
+#include "monitor/status/page.h"
 #include "net/reactor.h"
-#include "server/status/page.h"
 
 namespace quorate::server {
 
-Admin::Admin(MetricsSources sources, StatusSources status, net::HttpService& client_port)
-    : sources_(std::move(sources)), status_(status), client_port_(client_port) {}
+Admin::Admin(MetricsSources sources, StatusSources status, const spaces::Overview& overview,
+             net::HttpService& client_port)
+    : sources_(std::move(sources)), status_(std::move(status)), overview_(overview), client_port_(client_port) {}
 
 bool Admin::IsOwn(std::string_view target) {
   return target == "/" || target == "/metrics" || target == "/status.json";
@@ -22,7 +23,7 @@ void Admin::Handle(const net::HttpRequest& request, std::function<void(net::Http
     response.body = "use GET\n";
   } else if (request.target == "/metrics") {
     response.content_type = "text/plain; version=0.0.4; charset=utf-8";
-    response.body = RenderMetrics(sources_) + status_.overview.Metrics(true);
+    response.body = RenderMetrics(sources_) + overview_.Metrics(true);
   } else if (request.target == "/status.json") {
     response.content_type = "application/json";
     response.body = StatusJson(status_, sources_.reactors, net::Reactor::NowNs());

@@ -8,15 +8,16 @@
 #include <memory>
 #include <string_view>
 
+#include "monitor/report/metrics.h"
+#include "monitor/status/status_json.h"
 #include "net/grpc_server.h"
-#include "server/metrics/metrics.h"
-#include "server/status/status_json.h"
+#include "server/spaces/overview.h"
 
 namespace quorate::server {
 
 class Admin final : public net::HttpService {
  public:
-  Admin(MetricsSources sources, StatusSources status, net::HttpService& client_port);
+  Admin(MetricsSources sources, StatusSources status, const spaces::Overview& overview, net::HttpService& client_port);
 
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
@@ -26,6 +27,7 @@ class Admin final : public net::HttpService {
 
   MetricsSources sources_;
   const StatusSources status_;
+  const spaces::Overview& overview_;
   net::HttpService& client_port_;
 };
 

@@ -5,21 +5,12 @@
 
 #include "frontend/etcd/http/gateway.h"
 #include "frontend/etcd/http/gateway_call.h"
-#include "node/config/zookeeper/settings.h"
+#include "node/config/admin_access.h"
 
 namespace quorate::server {
 namespace {
 
 using frontend::etcd::PlainText;
-
-bool ClientsNeedCertificates(const ServeConfig& config) {
-  // With etcd's flags, the certificates may be meant for --listen-metrics-urls alone.
-  const bool for_clients = !config.etcds_flags || std::ranges::any_of(config.listen_etcd, &ClientAddress::tls);
-  if (for_clients && RequiresCertificate(config.etcd_tls)) return true;
-  const zookeeper::Settings* znodes = config.zookeeper.get();
-  return config.listen_etcd.empty() && znodes != nullptr && znodes->listen.empty() && znodes->access.listen_secure &&
-         RequiresCertificate(znodes->access.tls->options());
-}
 
 std::string HeaderOrEmpty(const net::HttpRequest& request, std::string_view name) {
   const std::string* value = net::FindHeader(request.headers, name);
@@ -65,10 +56,6 @@ net::HttpFilter MakeHttpFilter(const HttpAccess& http, std::optional<net::HttpRe
 }
 
 }  // namespace
-
-bool AdminServesGateway(const ServeConfig& config) {
-  return config.http.gateway && (config.http.insecure_admin_gateway || !ClientsNeedCertificates(config));
-}
 
 net::HttpFilter EtcdPortFilter(const ServeConfig& config) {
   if (config.http.gateway) return MakeHttpFilter(config.http, std::nullopt);

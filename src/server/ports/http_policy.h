@@ -9,9 +9,6 @@
 
 namespace quorate::server {
 
-// Returns true if the admin port serves the JSON gateway, which is its only way to read or change data.
-bool AdminServesGateway(const ServeConfig& config);
-
 // Each returns null if the port has nothing to enforce.
 net::HttpFilter EtcdPortFilter(const ServeConfig& config);
 net::HttpFilter AdminPortFilter(const ServeConfig& config);

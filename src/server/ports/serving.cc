@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/log.h"
+#include "monitor/metrics/exposition.h"
 #include "node/config/secrets.h"
 #include "node/process/cores.h"
-#include "server/metrics/exposition.h"
 #include "server/ports/http_policy.h"
 
 namespace quorate::server {
@@ -143,10 +143,11 @@ void Serving::OpenFronts() {
   recovery_->IncludeSpaces([this] { return member_->spaces.ledgers().Problems(); });
   access_.emplace(config_, member_->host, member_->spaces.fleet());
   TakePulse();
-  admin_ = std::make_unique<Admin>(Sources(),
-                                   StatusSources{config_, member_->host.backend(), meter_, *pulse_, *recovery_,
-                                                 member_->spaces.overview(), clock_.MonotonicNs()},
-                                   quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*doors_));
+  admin_ = std::make_unique<Admin>(
+      Sources(),
+      StatusSources{config_, member_->host.backend(), meter_, *pulse_, *recovery_,
+                    [this] { return member_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
+      member_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*doors_));
   quarantine_notice_.Say("this member is quarantined because its state has diverged");
   frontend_->ServeMetrics(
       [this] { return RenderMetrics(Sources()) + member_->spaces.overview().Metrics(!machine().auth().enabled()); });

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "frontend/etcd/wiring.h"
+#include "monitor/metrics/thread_counters.h"
 #include "net/listener.h"
 #include "worker/home.h"
 
@@ -24,26 +25,18 @@ namespace spaces {
 class Lobby;
 }
 
-class Reactors {
+class Reactors final : public ThreadCounters {
  public:
-  struct Thread {
-    std::string name;  // "home", "edge-1", ...
-    clockid_t clock{};
-    std::uint64_t busy_ns = 0;        // on a core, since its start
-    double busy = 0;                  // the share of the last second
-    net::ServerMetrics counted = {};  // as of the last Count
-  };
-
   // `port`: null when there is none for clients.
   Reactors(coord::Backend& group, env::Executor& executor, net::Listener* port);
-  ~Reactors();
+  ~Reactors() override;
 
   // Before the port accepts. `at_home` is what it answers with.
   void Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby& lobby,
              const frontend::etcd::Options& options);
   // Calls `on_stall` on another thread in each interval in which a reactor is stalled. REQUIRES that Start was called.
   void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);
-  std::uint64_t stalled_ns() const;  // The total length of the stalled intervals.
+  std::uint64_t stalled_ns() const override;
   std::vector<env::Executor*> OfEdges() const;
   void Stop();  // while the group is there, and no space is lent
   // The group may have changed (worker/home.h).
@@ -53,11 +46,10 @@ class Reactors {
   bool LagWithEvents();             // any edge (worker/watch_feed.h)
   void Look(std::uint64_t now_ns);  // several times a second
 
-  // Asks every reactor for its numbers; without edges `done` is called from inside.
-  void Count(std::function<void()> done);
-  bool has_port() const { return port_ != nullptr; }
-  const std::vector<Thread>& threads() const { return threads_; }
-  net::ServerMetrics Total() const;  // as of the last Count
+  void Count(std::function<void()> done) override;
+  bool has_port() const override { return port_ != nullptr; }
+  const std::vector<Thread>& threads() const override { return threads_; }
+  net::ServerMetrics Total() const override;
 
  private:
   void AddThread(std::string name, pthread_t thread);

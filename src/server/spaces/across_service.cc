@@ -7,7 +7,7 @@
 #include "coord/txn/messages.h"
 #include "frontend/etcd/services.h"
 #include "frontend/etcd/transactions/across_calls.h"
-#include "server/metrics/exposition.h"
+#include "monitor/metrics/exposition.h"
 #include "server/spaces/across_messages.h"
 #include "server/spaces/across_weights.h"
 #include "server/spaces/messages.h"

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "base/version.h"
-#include "server/health/finding.h"
+#include "monitor/health/finding.h"
 #include "server/spaces/messages.h"
 
 namespace quorate::server::spaces {

@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
+#include "monitor/health/vitals.h"
 #include "node/directory/keyspace.h"
-#include "server/health/vitals.h"
 #include "spaces/manager/fleet.h"
 #include "spaces/replicas/auditor.h"
 

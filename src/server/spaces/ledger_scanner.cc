@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/databases/recovery_report.h"
+#include "monitor/metrics/recovery_report.h"
 
 namespace quorate::server::spaces {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "server/metrics/exposition.h"
+#include "monitor/metrics/exposition.h"
 #include "server/spaces/messages.h"
 #include "spaces/manager/fleet.h"
 

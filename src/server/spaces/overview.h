@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-#include "server/health/finding.h"
+#include "monitor/health/finding.h"
 
 namespace quorate::fleet {
 class Fleet;

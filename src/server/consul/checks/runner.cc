@@ -5,9 +5,9 @@
 #include "base/log.h"
 #include "coord/consul/feed.h"
 #include "coord/consul/indexes.h"
+#include "monitor/metrics/exposition.h"
 #include "server/consul/checks/alias.h"
 #include "server/consul/checks/target.h"
-#include "server/metrics/exposition.h"
 
 namespace quorate::server::consul {
 namespace {

@@ -1,7 +1,7 @@
 #include "server/consul/dns/port.h"
 
 #include "host/group_host.h"
-#include "server/metrics/exposition.h"
+#include "monitor/metrics/exposition.h"
 
 namespace quorate::server::consul {
 

@@ -1,6 +1,6 @@
 #include "server/spaces/doors/entrances.h"
 
-#include "server/metrics/exposition.h"
+#include "monitor/metrics/exposition.h"
 #include "server/spaces/doors/ports.h"
 
 namespace quorate::server::spaces {

@@ -6,8 +6,8 @@
 #include <numeric>
 
 #include "env/posix/sync_times.h"
+#include "monitor/metrics/exposition.h"
 #include "node/process/descriptors.h"
-#include "server/metrics/exposition.h"
 
 namespace quorate::server::zookeeper {
 namespace {

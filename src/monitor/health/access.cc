@@ -1,0 +1,259 @@
+#include "monitor/health/access.h"
+
+#include <algorithm>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+namespace quorate::server::health {
+namespace {
+
+using Port = ListenerAccess;
+
+constexpr std::size_t kAccessNamesMax = 5;
+constexpr std::string_view kKnownProtections[] = {Port::kOpen,     Port::kCertificate, Port::kSocketFile,
+                                                  Port::kLoopback, Port::kMonitoring,  Port::kLogin,
+                                                  Port::kSkipAcls, Port::kAclAllow,    Port::kAclDeny};
+
+// What a listener can protect or expose.
+enum Asset : unsigned {
+  kEtcdKeys = 1,
+  kZnodes = 2,
+  kConsulData = 4,
+  kConsulTokens = 8,
+  kAllAssets = 15,   // The etcd API reaches all of the above, because a snapshot holds the whole space.
+  kZnodePaths = 16,  // ZooKeeper shows some paths despite ACLs, so only a port that admits no stranger protects them.
+};
+
+// What a caller without credentials gets from one listener in one space.
+struct Grant {
+  std::string text;
+  unsigned protects = 0;
+  unsigned exposes = 0;
+  Remedy fix = {};  // Set if the listener exposes anything.
+};
+
+Remedy EnableUsersRemedy(const std::string& space) {
+  const std::string in = space.empty() ? "" : " --space " + space;
+  return {Say("Enable users in ", space.empty() ? "default" : "each of these spaces",
+              ", or close the ports that expose it (docs/access.md)"),
+          Say("quorate user add root", in, " && quorate auth enable", in)};
+}
+
+// The root of `default` can back up and delete any space. If `default` has no users, anyone is that root.
+Grant GrantOfRoot(const SpaceAccess& space) {
+  return {"anyone can back up and delete the space, because default has no users",
+          space.users ? unsigned{kAllAssets} : 0U, kAllAssets, EnableUsersRemedy("")};
+}
+
+Grant GrantOfEtcdApi(const SpaceAccess& space, bool anyone_is_root) {
+  if (space.users && anyone_is_root) return GrantOfRoot(space);
+  if (space.users) return {"anyone can read health and metrics only; data needs a user", kAllAssets};
+  const std::string name = space.is_default ? "" : ShellWord(space.names.empty() ? "" : space.names[0], "SPACE");
+  return {Say("anyone can read and write all keys, set guards, ", space.is_default ? "change members and spaces, " : "",
+              "and take a snapshot with all znodes and Consul tokens"),
+          0, kAllAssets, EnableUsersRemedy(name)};
+}
+
+Grant GrantOfZooKeeper(const Port& port, const SpaceAccess& space) {
+  if (port.protection == Port::kLogin)
+    return {"anyone can send the allowed four-letter words only", kZnodes | kZnodePaths};
+  if (space.znode_acls && port.protection != Port::kSkipAcls)
+    return {"anyone can do what the ACLs of the znodes allow", kZnodes};
+  return {"anyone can read and write all znodes",
+          0,
+          kZnodes | kZnodePaths,
+          {"Set ACLs on the znodes and leave skipACL off, or require authentication (docs/access.md)"}};
+}
+
+Grant GrantOfConsul(const Port& port, const SpaceAccess& space) {
+  if (port.protection == Port::kAclDeny) {
+    return {"anyone can do what the anonymous or default token allows", kConsulData | kConsulTokens};
+  }
+  const std::string can =
+      Say("anyone can read and write Consul's keys and catalogue", space.is_default ? ", and remove members" : "");
+  const Remedy fix{"Start the members with --consul acl.enabled=true,acl.default_policy=deny"};
+  if (port.protection == Port::kAclAllow) return {can + ", but not read tokens", kConsulTokens, kConsulData, fix};
+  return {can, 0, kConsulData | kConsulTokens, fix};
+}
+
+Grant GrantOfDns(const Port& port) {
+  if (port.protection == Port::kAclDeny)
+    return {"anyone can look up the services and nodes that the DNS token may read"};
+  return {"anyone can look up all services and nodes",
+          0,
+          kConsulData,
+          {"Start the members with --consul acl.enabled=true,acl.default_policy=deny, and give DNS a token with "
+           "--dns token_file=FILE"}};
+}
+
+Grant GrantOfPeerPort(const Port& port) {
+  // Certificates between members do not show that the operator wants to keep clients out, so they cause no warning.
+  if (port.protection == Port::kCertificate) return {"a member's certificate is required"};
+  if (port.protection == Port::kLoopback) return {"anyone can pose as a member, but only from the same machine"};
+  return {"anyone can pose as a member, and so read and change everything",
+          0,
+          kAllAssets,
+          {"Give the members --peer-cert-file, --peer-key-file and --peer-trusted-ca-file (docs/access.md)"}};
+}
+
+std::optional<Grant> GrantOf(const Port& port, const SpaceAccess& space, bool anyone_is_root) {
+  if (std::ranges::count(kKnownProtections, port.protection) == 0) return std::nullopt;
+  const std::string& protocol = port.protocol;
+  if (protocol == Port::kPeer) return GrantOfPeerPort(port);
+  if (port.protection == Port::kSocketFile) return Grant{"the permissions of the socket file decide who connects"};
+  if (port.protection == Port::kMonitoring) return Grant{"anyone can read health and metrics only"};
+  if (port.protection == Port::kCertificate) {
+    const unsigned assets = protocol == Port::kZooKeeper ? kZnodes | kZnodePaths
+                            : protocol == Port::kConsul  ? kConsulData | kConsulTokens
+                            : protocol == Port::kEtcd    ? unsigned{kAllAssets}
+                                                         : 0U;
+    return Grant{"a client certificate is required", assets};
+  }
+  if (protocol == Port::kEtcd || protocol == Port::kAdmin) return GrantOfEtcdApi(space, anyone_is_root);
+  if (protocol == Port::kZooKeeper) return GrantOfZooKeeper(port, space);
+  if (protocol == Port::kConsul) return GrantOfConsul(port, space);
+  if (protocol == Port::kDns) return GrantOfDns(port);
+  if (protocol != Port::kAdminServer) return std::nullopt;
+  return Grant{"anyone can list clients, and the paths of ephemeral and watched znodes",
+               0,
+               kZnodePaths,
+               {"Start the members with --zookeeper admin.enableServer=false"}};
+}
+
+bool HasSameProtection(const SpaceAccess& a, const SpaceAccess& b) {
+  if (a.is_default || b.is_default) return a.is_default == b.is_default;
+  return std::tie(a.users, a.znode_acls, a.listeners) == std::tie(b.users, b.znode_acls, b.listeners);
+}
+
+std::string SayFirstNames(std::vector<std::string> names, bool more) {
+  if (more || names.size() > kAccessNamesMax) {
+    names.resize(std::min(names.size(), kAccessNamesMax));
+    names.emplace_back("others");
+  }
+  return SayNames(names);
+}
+
+std::string SaySpaces(const SpaceAccess& group) {
+  if (group.is_default) return "space default";
+  if (group.names.empty()) return "some spaces";
+  return Say(group.names.size() == 1 && !group.more ? "space " : "spaces ", SayFirstNames(group.names, group.more));
+}
+
+// One kind of listener, with the members that have it.
+struct GrantedPort {
+  std::string title;
+  std::vector<std::string> places;
+  Grant grant;
+};
+
+std::vector<GrantedPort> PortsOfGroup(const SpaceAccess& group, const std::vector<MemberAccess>& members,
+                                      bool default_has_users) {
+  std::vector<GrantedPort> ports;
+  const auto add = [&](std::string_view member, const char* whose, const Port& port, std::optional<Grant> grant) {
+    if (!grant) return;
+    const std::string title = Say(whose, port.protocol, " port");
+    auto known = std::ranges::find_if(
+        ports, [&](const GrantedPort& one) { return one.title == title && one.grant.text == grant->text; });
+    if (known == ports.end()) known = ports.insert(known, {title, {}, *std::move(grant)});
+    const std::string place = Say(member, port.address.empty() ? "" : " at ", port.address);
+    if (std::ranges::count(known->places, place) == 0) known->places.push_back(place);
+  };
+  for (const MemberAccess& member : members) {
+    for (const Port& port : member.report->listeners)
+      add(member.name, "the ", port, GrantOf(port, group, !default_has_users));
+    for (const SpaceAccess& owner : member.report->spaces) {
+      for (const Port& port : owner.listeners) {
+        if (HasSameProtection(owner, group)) {
+          add(member.name, group.is_default ? "the " : "the space's own ", port, GrantOf(port, group, false));
+        } else if (owner.is_default && !default_has_users && port.protocol == Port::kEtcd &&
+                   port.protection == Port::kOpen) {
+          add(member.name, "default's ", port, GrantOfRoot(group));
+        }
+      }
+    }
+  }
+  for (GrantedPort& port : ports) std::ranges::sort(port.places);
+  return ports;
+}
+
+void AddOnce(const std::string& text, std::vector<std::string>* texts) {
+  if (std::ranges::count(*texts, text) == 0) texts->push_back(text);
+}
+
+Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>& ports) {
+  Finding finding{Severity::kNote, Check::kAccess, "", "", {}};
+  unsigned all_protected = 0, all_exposed = 0;
+  for (const GrantedPort& port : ports) {
+    all_protected |= port.grant.protects;
+    all_exposed |= port.grant.exposes;
+  }
+  std::vector<std::string> exposing, protecting;
+  for (const GrantedPort& port : ports) {
+    const Grant& grant = port.grant;
+    finding.details.push_back(Say(port.title, " (", SayFirstNames(port.places, false), "): ", grant.text));
+    if ((grant.protects & all_exposed & ~grant.exposes) != 0) AddOnce(port.title, &protecting);
+    if ((grant.exposes & all_protected) == 0) continue;
+    AddOnce(port.title, &exposing);
+    if (std::ranges::count(finding.mend, grant.fix.text, &Remedy::text) == 0) finding.mend.push_back(grant.fix);
+  }
+  std::string state =
+      (all_exposed & kAllAssets) != 0 ? "open to anyone who can connect" : "the client ports are protected";
+  if (!exposing.empty()) {
+    finding.severity = Severity::kWarning;
+    if (protecting.empty()) protecting.emplace_back("the login of its users");
+    state = Say(SayNames(exposing), exposing.size() == 1 ? " exposes" : " expose", " what ", SayNames(protecting),
+                protecting.size() == 1 ? " protects" : " protect");
+  }
+  finding.what = Say(SaySpaces(group), ": ", state);
+  return finding;
+}
+
+}  // namespace
+
+void AccessReport::Add(const SpaceAccess& group) {
+  const auto known =
+      std::ranges::find_if(spaces, [&](const SpaceAccess& one) { return HasSameProtection(one, group); });
+  if (known == spaces.end()) return spaces.push_back(group);
+  for (const std::string& name : group.names) AddOnce(name, &known->names);
+  std::ranges::sort(known->names);
+  known->more = known->more || group.more || known->names.size() > kAccessNamesMax;
+  known->names.resize(std::min(known->names.size(), kAccessNamesMax));
+}
+
+void AccessReport::Withhold() {
+  for (Port& port : listeners) port.address.clear();
+  for (SpaceAccess& group : spaces) {
+    for (Port& port : group.listeners) port.address.clear();
+    group.names.clear();
+    group.more = true;
+  }
+}
+
+void AccessReport::KeepOnly(std::string_view name) {
+  std::erase_if(spaces, [&](const SpaceAccess& group) {
+    return !group.is_default && !group.more && std::ranges::count(group.names, name) == 0;
+  });
+  for (SpaceAccess& group : spaces) {
+    if (std::ranges::count(group.names, name) == 0) continue;
+    group.names = {std::string(name)};
+    group.more = false;
+  }
+}
+
+Findings CheckAccess(const std::vector<MemberAccess>& members) {
+  AccessReport all;
+  for (const MemberAccess& member : members) {
+    for (const SpaceAccess& group : member.report->spaces) all.Add(group);
+  }
+  const bool default_has_users =
+      std::ranges::any_of(all.spaces, [](const SpaceAccess& group) { return group.is_default && group.users; });
+  Findings findings;
+  for (const SpaceAccess& group : all.spaces) {
+    const std::vector<GrantedPort> ports = PortsOfGroup(group, members, default_has_users);
+    if (!ports.empty()) findings.push_back(FindingOfGroup(group, ports));
+  }
+  return findings;
+}
+
+}  // namespace quorate::server::health

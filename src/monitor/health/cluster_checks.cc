@@ -1,0 +1,220 @@
+// Data, backups, clocks, versions, and how the members are laid out. See diagnosis.h.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "monitor/health/diagnosis.h"
+
+namespace quorate::server::health {
+namespace {
+
+constexpr std::int64_t kQuotaNearPercent = 80;
+constexpr std::int64_t kUncompactedRevisions = 100'000;
+constexpr std::int64_t kInDoubtSeconds = 60;
+constexpr std::int64_t kClocksApartMs = 1'000;
+constexpr std::int64_t kSettledSeconds = 10;  // a new cluster has its feature level by then
+
+std::int64_t Greatest(const Picture& picture, std::int64_t Vitals::*field) {
+  std::int64_t most = 0;
+  for (const Vitals& member : picture.heard()) most = std::max(most, member.*field);
+  return most;
+}
+
+Remedy CompactRemedy(const Vitals& of) {
+  return {Say("Forget old revisions (", SayBytes(of.size_bytes - of.in_use_bytes),
+              "); watchers that are behind then read anew"),
+          Say("quorate compact ", of.revision)};
+}
+
+void CheckData(const Picture& picture, Findings* out) {
+  const Vitals& best = picture.best();
+  std::int64_t quota = 0;  // each member has its own, and the smallest raises the alarm for all
+  for (const Vitals& member : picture.heard()) {
+    if (member.quota_bytes > 0 && (quota == 0 || member.quota_bytes < quota)) quota = member.quota_bytes;
+  }
+  const auto near = [quota](std::int64_t bytes) { return quota > 0 && 100 * bytes >= kQuotaNearPercent * quota; };
+  const std::string taken =
+      Say("the keyspace has ", SayBytes(best.size_bytes), quota > 0 ? Say(" of ", SayBytes(quota)) : "");
+  std::vector<Remedy> room;
+  if (near(best.in_use_bytes)) {
+    room.push_back(
+        {"Raise --quota-backend-bytes on every member; or delete keys and ask again", "quorate del --prefix PREFIX"});
+  } else if (best.compact_revision < best.revision && best.size_bytes > best.in_use_bytes) {
+    room.push_back(CompactRemedy(best));
+  }
+  if (best.alarm_no_space) {
+    room.push_back({"When there is room, end the alarm", "quorate alarm disarm"});
+    out->push_back({Severity::kCritical, Check::kAlarm, "", Say("the alarm NOSPACE refuses writes: ", taken), room});
+  } else if (near(best.size_bytes)) {
+    out->push_back(
+        {Severity::kWarning, Check::kQuota, "", Say("the quota is near, at which writes are refused: ", taken), room});
+  }
+  if (best.alarm_corrupt) {
+    out->push_back({Severity::kCritical,
+                    Check::kAlarm,
+                    "",
+                    "the alarm CORRUPT refuses requests",
+                    {{"Compare the hashes of all members", "quorate status"},
+                     ReplaceRemedy("If one differs", ""),
+                     {"Then end the alarm", "quorate alarm disarm"}}});
+  }
+  const auto history = best.size_bytes - best.in_use_bytes;  // znodes and locks take revisions, and leave none
+  const bool much = (best.revision >= kUncompactedRevisions && history > 0) || (quota > 0 && 4 * history > quota);
+  if (much && best.compact_revision <= 0 && !best.compacts) {
+    out->push_back(
+        {Severity::kWarning,
+         Check::kCompaction,
+         "",
+         Say("nothing was ever compacted: all ", best.revision, " revisions are kept, and count for the quota"),
+         {CompactRemedy(best), {"Start every member with --auto-compaction-retention 1h"}}});
+  }
+}
+
+void CheckTransactions(const Vitals& best, Findings* out) {
+  if (best.in_doubt_seconds <= kInDoubtSeconds) return;
+  out->push_back(
+      {Severity::kWarning,
+       Check::kTransactions,
+       "",
+       Say("a database still holds the locks of a transaction that was begun ", SaySeconds(best.in_doubt_seconds),
+           " ago"),
+       {{"The status page names the database; docs/transactions.md says what a person may end", "quorate dtx ls"}}});
+}
+
+void CheckRecovery(const Picture& picture, Findings* out) {
+  for (const Vitals& member : picture.heard()) {
+    if (member.recovery_problem.empty()) continue;
+    out->push_back(
+        {Severity::kWarning,
+         Check::kTransactions,
+         member.name,
+         Say(member.name, " has --databases, but cannot end abandoned transactions: ", member.recovery_problem),
+         {{"Install quorate-drivers beside quorate, and read the log lines that begin with \"databases:\""}}});
+  }
+  // Only the members that hold a replica of a space know that space's problems.
+  std::set<std::string> problems;
+  for (const Vitals& member : picture.heard())
+    problems.insert(member.database_problems.begin(), member.database_problems.end());
+  for (const std::string& problem : problems) {
+    out->push_back({Severity::kWarning,
+                    Check::kTransactions,
+                    "",
+                    Say("recovery has a problem with the database ", problem),
+                    {{"Fix the database, or correct the file of --databases and restart the members; until then, "
+                      "prepared branches may keep their locks"}}});
+  }
+}
+
+void CheckBackup(const Picture& picture, std::int64_t age_max, Findings* out) {
+  const std::int64_t saved_ms = Greatest(picture, &Vitals::backup_ms);
+  if (saved_ms == 0 && picture.IsTrial()) return;
+  const std::int64_t age =
+      saved_ms == 0 ? Greatest(picture, &Vitals::uptime_seconds) : (picture.best().wall_ms - saved_ms) / 1000;
+  if (age <= age_max) return;
+  out->push_back({Severity::kWarning,
+                  Check::kBackup,
+                  "",
+                  saved_ms == 0 ? Say("no backup was saved in the ", SaySeconds(age), " that the members remember")
+                                : Say("the last backup was saved ", SaySeconds(age), " ago"),
+                  {BackupRemedy("")}});
+}
+
+void CheckClocks(const Picture& picture, Findings* out) {
+  std::set<std::string> ahead;
+  std::set<std::string> behind;
+  std::int64_t most_ms = 0;
+  for (const Vitals& member : picture.heard()) {
+    for (const Seat& seat : member.seats) {
+      if (!seat.reached || seat.clock_ahead_ms < kClocksApartMs) continue;
+      ahead.insert(picture.NameOf(seat.id));
+      behind.insert(member.name);
+      most_ms = std::max(most_ms, seat.clock_ahead_ms);
+    }
+  }
+  if (ahead.empty()) return;
+  out->push_back({Severity::kWarning,
+                  Check::kClocks,
+                  "",
+                  Say("clocks are ", SaySeconds((most_ms + 500) / 1000), " apart: ",
+                      SayNames({ahead.begin(), ahead.end()}), " ahead of ", SayNames({behind.begin(), behind.end()}),
+                      ". Leases do not mind; certificates, JWTs and restores to a moment do"),
+                  {{"On each machine", "timedatectl set-ntp true"}}});
+}
+
+void CheckVersions(const Picture& picture, Findings* out) {
+  const Vitals& best = picture.best();
+  std::map<std::string, std::vector<std::string>> who;
+  bool level_waits = best.leader && best.uptime_seconds >= kSettledSeconds;
+  for (const Seat& seat : best.seats) {
+    const Vitals* own = picture.Of(seat.id);
+    level_waits = level_waits && own != nullptr && own->feature_level_max > best.feature_level;
+    if (own != nullptr) {
+      who[own->version].push_back(own->name);
+    } else if (seat.reached && best.mixed_seconds > 0) {
+      who["an older one"].push_back(picture.NameOf(seat.id));
+    }
+  }
+  if (who.size() > 1) {
+    const std::int64_t seconds = Greatest(picture, &Vitals::mixed_seconds);
+    std::string list;
+    for (const auto& [version, names] : who) list += Say(list.empty() ? "" : "; ", version, " on ", SayNames(names));
+    out->push_back({seconds > kSecondsPerDay ? Severity::kWarning : Severity::kNote,
+                    Check::kVersions,
+                    "",
+                    Say("versions have been mixed for ", SaySeconds(seconds), ": ", list),
+                    {{"Upgrade the rest, one at a time; before each", "quorate upgrade check"}}});
+  } else if (level_waits) {
+    out->push_back(
+        {Severity::kNote,
+         Check::kVersions,
+         "",
+         Say("every member knows more than feature level ", best.feature_level, ", which the cluster still keeps"),
+         {{"To see until when you can go back", "quorate upgrade check"},
+          {"To go on now, for good", "quorate upgrade finish"}}});
+  }
+}
+
+void CheckLayout(const Picture& picture, Findings* out) {
+  const Vitals& best = picture.best();
+  const std::int64_t voters = best.Voters();
+  // With a member that has no vote yet, the number is about to change.
+  if (voters > 0 && voters % 2 == 0 && voters == std::ssize(best.seats)) {
+    out->push_back(
+        {Severity::kWarning,
+         Check::kEvenVoters,
+         "",
+         Say(voters, " voters bear no more losses than ", voters - 1, ", and a split into halves stops both"),
+         {{"While all are well, add one", "quorate member add NAME --peer HOST:PORT"},
+          {"Or remove one", "quorate member remove NAME"}}});
+  }
+  if (picture.IsTrial()) return;
+  std::map<std::string, std::vector<std::string>> on;
+  for (const Seat& seat : best.seats) {
+    const Vitals* own = picture.Of(seat.id);
+    if (seat.votes && own != nullptr && !own->machine.empty()) on[own->machine].push_back(own->name);
+  }
+  for (const auto& [machine, names] : on) {
+    if (names.size() < 2 || 2 * std::ssize(names) < voters) continue;
+    out->push_back({Severity::kWarning,
+                    Check::kOnePlace,
+                    "",
+                    Say(SayNames(names), " run on one machine: without it there is no majority"),
+                    {{"Move them to machines of their own, one at a time",
+                      Say("quorate member replace ", ShellWord(names.back()), " --peer HOST:PORT")}}});
+  }
+}
+
+}  // namespace
+
+void CheckCluster(const Picture& picture, std::int64_t backup_age_seconds, Findings* out) {
+  CheckData(picture, out);
+  CheckBackup(picture, backup_age_seconds, out);
+  CheckTransactions(picture.best(), out);
+  CheckRecovery(picture, out);
+  CheckClocks(picture, out);
+  CheckVersions(picture, out);
+  CheckLayout(picture, out);
+}
+
+}  // namespace quorate::server::health

@@ -1,0 +1,82 @@
+#include "monitor/health/diagnosis.h"
+
+#include <algorithm>
+#include <charconv>
+#include <tuple>
+#include <utility>
+
+namespace quorate::server::health {
+
+Picture::Picture(std::vector<Vitals> heard) : heard_(std::move(heard)) {
+  for (Vitals& one : heard_) {  // a protocol takes an election's time to notice these
+    const Seat* leader = one.SeatOf(one.leader);
+    const bool deserted = one.leader == one.id && 2 * one.VotersReached() <= one.Voters();
+    if (deserted || (leader != nullptr && !leader->reached)) one.leader = {};
+  }
+  const auto weight = [](const Vitals& of) {
+    return std::tuple(of.leader ? of.term : -1, of.leader == of.id, of.commit);
+  };
+  std::stable_sort(heard_.begin(), heard_.end(), [&](const Vitals& a, const Vitals& b) {
+    return weight(a) != weight(b) ? weight(a) > weight(b) : a.name < b.name;
+  });
+}
+
+const Vitals* Picture::Of(ReplicaId member) const {
+  const auto found = std::find_if(heard_.begin(), heard_.end(), [&](const Vitals& one) { return one.id == member; });
+  return found == heard_.end() ? nullptr : &*found;
+}
+
+bool Picture::Runs(ReplicaId member) const {
+  return std::any_of(heard_.begin(), heard_.end(),
+                     [&](const Vitals& one) { return one.id == member || one.Reaches(member); });
+}
+
+std::string Picture::NameOf(ReplicaId member) const {
+  if (const Vitals* own = Of(member)) return own->name;
+  if (const Seat* seat = best().SeatOf(member); seat != nullptr && !seat->name.empty()) return seat->name;
+  char hex[16];
+  return {hex, std::to_chars(hex, hex + sizeof hex, member.value, 16).ptr};
+}
+
+bool Picture::IsTrial() const {
+  return best().seats.size() > 1 &&
+         std::all_of(heard_.begin(), heard_.end(), [](const Vitals& one) { return one.on_localhost; });
+}
+
+std::string Picture::Summary() const {
+  const std::vector<Seat>& seats = best().seats;
+  if (seats.size() == 1 && best().leader) return Say(best().name, " is up, the only member");
+  const auto up = std::count_if(seats.begin(), seats.end(), [this](const Seat& seat) { return Runs(seat.id); });
+  return Say(best().leader ? NameOf(best().leader) : "nobody", " leads, ", up, " of ", seats.size(), " members ",
+             up == 1 ? "is" : "are", " up", IsTrial() ? " (a trial on one machine)" : "");
+}
+
+Findings Diagnose(const Picture& picture, std::int64_t backup_age_seconds) {
+  Findings findings;
+  CheckQuorum(picture, &findings);
+  for (const Vitals& member : picture.heard()) CheckMember(member, &findings);
+  CheckIntegrity(picture, &findings);
+  CheckCluster(picture, backup_age_seconds, &findings);
+  std::vector<MemberAccess> reports;
+  for (const Vitals& member : picture.heard()) reports.push_back({member.name, &member.access});
+  for (Finding& finding : CheckAccess(reports)) findings.push_back(std::move(finding));
+  SortWorstFirst(&findings);
+  return findings;
+}
+
+Remedy ReplaceRemedy(const std::string& when, const std::string& name) {
+  return {Say(when, ", give its place to a new member and start that with an empty directory"),
+          Say("quorate member replace ", ShellWord(name, "NAME"))};
+}
+
+Remedy RecoverRemedy(const std::string& when, const std::string& data_dir) {
+  return {Say(when, " and begin a new cluster from what it has; the newest writes may be missing (docs/drills.md)"),
+          Say("quorate recover --data-dir ", ShellWord(data_dir))};
+}
+
+Remedy BackupRemedy(const std::string& folder) {
+  return {"Keep this running on another machine than the members' (docs/operate.md)",
+          Say("quorate snapshot save --to ", ShellWord(folder, "FOLDER"), " --every 1h --keep 24")};
+}
+
+}  // namespace quorate::server::health

@@ -1,0 +1,53 @@
+// See diagnosis.h.
+#include <set>
+
+#include "monitor/health/diagnosis.h"
+
+namespace quorate::server::health {
+namespace {
+
+Remedy RebuildRemedy(const std::string& when, const Vitals& member) {
+  const std::string keyspace = (member.data_dir.empty() ? "DIR" : member.data_dir) + "/keyspace";
+  return {Say(when, ", stop ", member.name,
+              ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state. "
+              "First move away every space whose only replica is there"),
+          Say("mv -T ", ShellWord(keyspace), " ", ShellWord(keyspace + ".diverged"))};
+}
+
+std::string SpaceText(const Divergence& divergence) {
+  return divergence.space.empty() ? "a space" : "space " + divergence.space;
+}
+
+}  // namespace
+
+void CheckIntegrity(const Picture& picture, Findings* out) {
+  std::set<std::string> reported;  // Every replica of a space reports the same difference from its own side.
+  for (const Vitals& member : picture.heard()) {
+    for (const Divergence& divergence : member.integrity.examples) {
+      if (!divergence.quarantined) continue;
+      reported.insert(divergence.space);
+      out->push_back({Severity::kCritical,
+                      Check::kDiverged,
+                      member.name,
+                      Say("the replica of ", SpaceText(divergence), " on ", member.name,
+                          " has diverged and serves no client: ", divergence.what),
+                      {RebuildRemedy("If the majority has the right data", member),
+                       {"Otherwise see \"Diverged replicas\" in docs/operate.md"}}});
+    }
+  }
+  for (const Vitals& member : picture.heard()) {
+    for (const Divergence& divergence : member.integrity.examples) {
+      if (!reported.insert(divergence.space).second) continue;
+      out->push_back({Severity::kCritical,
+                      Check::kDiverged,
+                      member.name,
+                      Say("the replicas of ", SpaceText(divergence), " have diverged, and all still serve clients. ",
+                          member.name, " reports that ", divergence.what),
+                      {{"Start all members on one build. A majority of the voters then quarantines the replica that "
+                        "differs from it"},
+                       {"If there is no such majority, see \"Diverged replicas\" in docs/operate.md"}}});
+    }
+  }
+}
+
+}  // namespace quorate::server::health

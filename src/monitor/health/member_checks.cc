@@ -1,0 +1,156 @@
+// Disk, certificates, lag and limits of one member. See diagnosis.h.
+#include <utility>
+
+#include "monitor/health/diagnosis.h"
+
+namespace quorate::server::health {
+namespace {
+
+constexpr std::int64_t kNoRoomBytes = 16 << 20;    // not for one more file of the log
+constexpr std::int64_t kLogRoomBytes = 512 << 20;  // the log, with what it keeps for a member that is behind
+constexpr std::int64_t kSlowSyncUs = 50'000;
+constexpr std::int64_t kSyncsToTell = 5;  // one slow sync makes no slow disk
+constexpr std::int64_t kHangingSyncMs = 5'000;
+constexpr std::int64_t kBehindSeconds = 10;
+constexpr std::int64_t kRenewSeconds = 21 * kSecondsPerDay;  // programs that renew do so 30 days before the end
+constexpr std::int64_t kOpenFilesMin = 4096;
+
+void CheckRoom(const Vitals& member, Findings* out) {
+  const Room& disk = member.disk;
+  const bool known = disk.size_bytes > 0;
+  const std::int64_t wanted = kLogRoomBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
+  const std::string left = Say(SayBytes(disk.free_bytes), " of ", SayBytes(disk.size_bytes), " are free");
+  const Remedy free{
+      "Delete other files on that disk or enlarge it, never files of the data directory; no restart is needed",
+      Say("df -h ", ShellWord(member.data_dir))};
+  if (member.disk_full || (known && disk.free_bytes < kNoRoomBytes)) {
+    Finding found{
+        Severity::kCritical,
+        Check::kDiskFull,
+        member.name,
+        Say("the disk of ", member.name, " is full", member.disk_full ? ", and it refuses writes: " : ": ", left),
+        {free}};
+    if (disk.free_bytes > wanted) found.what += ", so its user's quota or the inodes are used up";
+    if (member.leader && member.leader == member.id && member.Voters() > 2) {
+      found.mend.push_back(
+          {"It leads, so all writes fail. Meanwhile let one lead that has room", "quorate move-leader NAME"});
+    }
+    out->push_back(std::move(found));
+  } else if (known && disk.free_bytes < wanted) {
+    out->push_back({Severity::kWarning,
+                    Check::kRoom,
+                    member.name,
+                    Say(member.name, " has little room: ", left, ", log and snapshots may need ", SayBytes(wanted)),
+                    {free}});
+  }
+}
+
+void CheckPace(const Vitals& member, Findings* out) {
+  if (member.sync_waits_ms >= kHangingSyncMs) {
+    out->push_back({Severity::kCritical,
+                    Check::kSlowDisk,
+                    member.name,
+                    Say("the disk of ", member.name, " hangs: a sync has not returned for ",
+                        SaySeconds(member.sync_waits_ms / 1000)),
+                    {{"See what its kernel says", "dmesg --level err,warn"},
+                     ReplaceRemedy("If the disk is failing", member.name)}});
+  } else if (member.syncs >= kSyncsToTell && member.sync_mean_us >= kSlowSyncUs) {
+    out->push_back(
+        {Severity::kWarning,
+         Check::kSlowDisk,
+         member.name,
+         Say("the disk of ", member.name, " is slow: in the last minute a sync took ", member.sync_mean_us / 1000,
+             " ms on average, and every write waits for one"),
+         {{"Give it a disk of its own that syncs in under 10 ms; see what else uses this one", "iostat -x 1"}}});
+  }
+  if (member.installing) {
+    out->push_back({Severity::kWarning,
+                    Check::kBehind,
+                    member.name,
+                    Say(member.name, " is being filled with the leader's snapshot, and answers no reads until then"),
+                    {{"Wait, and stop no other member meanwhile; --snapshot-rate of the leader bounds the speed"}}});
+  } else if (member.lag_seconds >= kBehindSeconds) {
+    out->push_back(
+        {Severity::kWarning,
+         Check::kBehind,
+         member.name,
+         Say(member.name, " is ", member.lag_entries, " entries and ", SaySeconds(member.lag_seconds), " behind"),
+         {{"If that does not shrink it needs a faster disk or link, more --memory, or less load; compare",
+           "quorate status"}}});
+  }
+}
+
+void CheckCertificate(const Vitals& member, const Certificate& certificate, Findings* out) {
+  const std::string which = Say("the certificate in ", certificate.flag, " of ", member.name,
+                                certificate.file.empty() ? "" : Say(" (", certificate.file, ")"));
+  const Remedy renew{
+      "Put renewed files in the old ones' place; they are taken up without a restart. To see names and issuer",
+      Say("openssl x509 -noout -text -in ", ShellWord(certificate.file, "FILE"))};
+  const std::int64_t left = certificate.ends - member.wall_ms / 1000;
+  if (!certificate.trouble.empty()) {
+    out->push_back({Severity::kWarning,
+                    Check::kCertificate,
+                    member.name,
+                    Say(which, " cannot be used: ", certificate.trouble),
+                    {{"Mend the files: a member that runs keeps the old ones, but does not start again"}}});
+  } else if (left <= 0) {
+    out->push_back({Severity::kCritical,
+                    Check::kCertificate,
+                    member.name,
+                    Say(which, " ended ", SaySeconds(-left), " ago: every new connection fails"),
+                    {renew}});
+  } else if (left < kRenewSeconds) {
+    out->push_back(
+        {Severity::kWarning, Check::kCertificate, member.name, Say(which, " ends in ", SaySeconds(left)), {renew}});
+  }
+}
+
+void CheckDescriptors(const Vitals& member, Findings* out) {
+  if (member.connections_max <= 0) return;
+  if (member.open_files_max >= kOpenFilesMin && 5 * member.connections < 4 * member.connections_max) return;
+  Finding found{member.connections >= member.connections_max ? Severity::kCritical : Severity::kWarning,
+                Check::kDescriptors,
+                member.name,
+                Say(member.name, " may open ", member.open_files_max, " files and takes ", member.connections_max,
+                    " clients; it has ", member.connections),
+                {}};
+  if (member.open_files_max < member.connections_max + kOpenFilesMin) {
+    found.mend.push_back(
+        {"Start it again with `ulimit -n 65536`, or with LimitNOFILE=65536 under [Service]", "systemctl edit quorate"});
+  } else {
+    found.mend.push_back(
+        {"Spread clients over all members, and see whether one leaves connections open", "ss -tn state established"});
+  }
+  out->push_back(std::move(found));
+}
+
+void CheckPorts(const Vitals& member, Findings* out) {
+  if (member.ports_failing <= 0) return;
+  const std::string ports = member.ports_failing == 1 ? "a port" : Say(member.ports_failing, " ports");
+  out->push_back({Severity::kWarning,
+                  Check::kSpaces,
+                  member.name,
+                  Say(member.name, " cannot open ", ports,
+                      " of spaces: ", member.port_trouble.empty() ? "its log says why" : member.port_trouble),
+                  {{"See on its machine what has the port", "ss -lntup"},
+                   {"Or give the space another", "quorate space update --help"}}});
+}
+
+}  // namespace
+
+void CheckMember(const Vitals& member, Findings* out) {
+  CheckRoom(member, out);
+  CheckPace(member, out);
+  for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);
+  CheckDescriptors(member, out);
+  CheckPorts(member, out);
+  if (member.set_aside.empty()) return;
+  out->push_back({Severity::kNote,
+                  Check::kReplaced,
+                  member.name,
+                  Say(member.name, " once came back with data that was out of date, and has joined anew"),
+                  {{"What it had then is kept on its machine, and is not needed",
+                    Say("rm -r ", ShellWord(member.data_dir), "/", ShellWord(member.set_aside))}}});
+}
+
+}  // namespace quorate::server::health

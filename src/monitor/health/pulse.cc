@@ -1,0 +1,213 @@
+#include "monitor/health/pulse.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <numeric>
+#include <system_error>
+
+#include "base/quantities.h"
+#include "base/version.h"
+#include "coord/space/table.h"
+#include "env/posix/sync_times.h"
+#include "monitor/health/survey.h"
+
+namespace quorate::server::health {
+namespace {
+
+constexpr std::uint64_t kFallenSilentNs = 5 * kNsPerSecond;
+constexpr std::size_t kSyncSecondsKept = 60;
+constexpr std::int64_t kNsPerMs = 1'000'000;
+
+// `since` is when `holds` last became true.
+void Track(bool holds, std::uint64_t now_ns, std::optional<std::uint64_t>* since) {
+  *since = holds ? std::optional(since->value_or(now_ns)) : std::nullopt;
+}
+
+void TakeStore(const coord::Machine& machine, Vitals* own) {
+  own->feature_level = machine.feature_level();
+  own->revision = machine.revision();
+  own->compact_revision = machine.compact_revision();
+  own->size_bytes = machine.size_bytes();
+  own->in_use_bytes = machine.size_in_use_bytes();
+  for (const coord::Alarm& alarm : machine.alarms()) {
+    (alarm.type == coord::AlarmType::kNoSpace ? own->alarm_no_space : own->alarm_corrupt) = true;
+  }
+}
+
+}  // namespace
+
+// What never changes of the vitals, and what takes the disk to find out. While `busy`, the reactor has only `known`.
+struct Pulse::Surveyor {
+  explicit Surveyor(const ServeConfig& config) {
+    std::error_code error;
+    next.cluster = config.cluster;
+    next.id = config.self;
+    next.name = config.name;
+    next.version = Version();
+    next.machine = MachineMark();
+    const std::string& peer = config.advertise_peer.host;
+    next.on_localhost = peer == "127.0.0.1" || peer == "localhost" || peer == "::1";
+    next.data_dir = std::filesystem::absolute(config.data_dir, error);
+    next.feature_level_max = config.feature_level_max;
+    next.quota_bytes = config.quota_bytes;
+    next.compacts = config.auto_compaction.mode != host::CompactionPolicy::Mode::kOff;
+    next.set_aside = SetAsideIn(next.data_dir);
+    if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) next.open_files_max = limit.rlim_cur;
+    certificates.AddMember(config.etcd_tls, config.peer_tls);
+    Survey();
+    known = next;
+  }
+  void Survey() {
+    next.disk = RoomAt(next.data_dir);
+    next.certificates = certificates.Look();
+    if (!next.set_aside.empty()) next.set_aside = SetAsideIn(next.data_dir);  // only a start makes one
+  }
+
+  CertificateSurvey certificates;
+  Vitals next;
+  Vitals known;
+  bool busy = false;
+};
+
+Pulse::Pulse(Sources sources)
+    : sources_(std::move(sources)),
+      began_ns_(sources_.clock.MonotonicNs()),
+      surveyor_(std::make_shared<Surveyor>(sources_.config)),
+      exchange_(sources_.links, sources_.group, sources_.clock, [this] { return Own(); }) {}
+
+void Pulse::Look(std::uint64_t now_ns) {
+  const std::pair standing(sources_.backend.cluster().leader, sources_.transport.counters().links_open);
+  Track(!standing.first, now_ns, &leaderless_ns_);
+  sources_.meter.Watching(now_ns, sources_.backend.machine().watches().size());
+  const bool due = now_ns >= next_beat_ns_;
+  if (due) Beat(now_ns);
+  if (std::exchange(told_, standing) != standing || due) exchange_.TellAll();
+}
+
+void Pulse::Beat(std::uint64_t now_ns) {
+  next_beat_ns_ = now_ns + kNsPerSecond;
+  const replica::GroupStatus status = sources_.group.status();
+  std::int64_t decided = status.commit.value;
+  bool mixed = false;
+  for (const auto& [peer, heard] : exchange_.heard()) {
+    mixed = mixed || (heard.linked && (!heard.vitals || heard.vitals->version != Version()));
+    if (!heard.vitals) continue;
+    decided = std::max(decided, heard.vitals->commit);
+    // So it outlives restarts in turn. One from a clock that ran ahead would stay the newest for ever.
+    const std::int64_t backup_ms = heard.vitals->backup_ms;
+    if (backup_ms <= sources_.clock.WallNs() / kNsPerMs) backup_ms_ = std::max(backup_ms_, backup_ms);
+  }
+  Track(mixed, now_ns, &mixed_ns_);
+  lag_.See(now_ns, decided, status.applied.value);
+  const TimeHistogram times = env::ReadSyncTimes();
+  syncs_.push_back(
+      {static_cast<std::int64_t>(std::reduce(times.counts().begin(), times.counts().end())), times.sum_seconds()});
+  if (syncs_.size() > kSyncSecondsKept) syncs_.pop_front();
+  if (!status.installing) sources_.recovery.Look();
+  sources_.reactors.Count([] {});
+  SurveyMachine();
+}
+
+void Pulse::SurveyMachine() {
+  if (std::exchange(surveyor_->busy, true)) return;
+  sources_.disk.InBackground(
+      [surveyor = surveyor_] {
+        surveyor->Survey();
+        return Status::Ok();
+      },
+      [surveyor = surveyor_](const Status&) {
+        surveyor->known = surveyor->next;
+        surveyor->busy = false;
+      });
+}
+
+bool Pulse::FellSilent(const Exchange::Heard& heard) const {
+  return heard.vitals && heard.at_ns + kFallenSilentNs < sources_.clock.MonotonicNs();
+}
+
+std::int64_t Pulse::SecondsSince(std::optional<std::uint64_t> then_ns) const {
+  return then_ns ? (sources_.clock.MonotonicNs() - *then_ns) / kNsPerSecond : 0;
+}
+
+std::vector<Seat> Pulse::Seats() const {
+  const std::map<ReplicaId, env::TcpPeerState> peers = sources_.transport.peers();
+  const std::vector<ReplicaId>& voters = sources_.group.membership().voters;
+  const env::KnownPeers& lives = sources_.memory.all();
+  std::vector<Seat> seats;
+  for (const coord::MemberInfo& member : sources_.backend.members()) {
+    Seat& seat = seats.emplace_back();
+    seat.id = member.id;
+    seat.name = member.name;
+    if (!member.peer_urls.empty()) seat.peer_url = member.peer_urls.front();
+    if (!member.client_urls.empty()) seat.client_url = member.client_urls.front();
+    seat.votes = std::find(voters.begin(), voters.end(), member.id) != voters.end();
+    seat.reached = member.id == sources_.config.self;
+    if (const auto life = lives.find(member.id); life != lives.end()) seat.set_back = life->second.set_back;
+    if (const auto peer = peers.find(member.id); peer != peers.end()) seat.trouble = peer->second.trouble;
+    const auto found = exchange_.heard().find(member.id);
+    if (found == exchange_.heard().end()) continue;
+    const Exchange::Heard& heard = found->second;
+    seat.reached = heard.linked && !FellSilent(heard);
+    if (heard.linked && !seat.reached) seat.trouble = kSaysNothing;
+    seat.silent_ms = heard.linked && !heard.vitals ? 0 : (sources_.clock.MonotonicNs() - heard.at_ns) / kNsPerMs;
+    seat.clock_ahead_ms = heard.clock_ahead_ms;
+  }
+  std::stable_sort(seats.begin(), seats.end(), [](const Seat& a, const Seat& b) { return a.name < b.name; });
+  return seats;
+}
+
+Vitals Pulse::Own() const {
+  const replica::GroupStatus status = sources_.group.status();
+  Vitals own = surveyor_->known;
+  own.wall_ms = sources_.clock.WallNs() / kNsPerMs;
+  own.uptime_seconds = SecondsSince(began_ns_);
+  own.seats = Seats();
+  own.leader = status.leadership.leader.value_or(ReplicaId());
+  own.leaderless_seconds = SecondsSince(leaderless_ns_);
+  own.term = status.leadership.ballot.number;
+  own.commit = status.commit.value;
+  own.lag_entries = lag_.entries();
+  own.lag_seconds = lag_.seconds();
+  own.installing = status.installing;
+  own.mixed_seconds = SecondsSince(mixed_ns_);
+  TakeStore(sources_.backend.machine(), &own);
+  own.backup_ms = std::max(backup_ms_, sources_.meter.saved_wall_ns() / kNsPerMs);
+  own.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestSeconds());
+  own.recovery_problem = sources_.recovery.RecoveryProblem();
+  own.database_problems = sources_.recovery.DatabaseProblems();
+  own.disk_full = sources_.disk_full();
+  own.syncs = syncs_.back().count - syncs_.front().count;
+  if (own.syncs > 0) {
+    own.sync_mean_us = static_cast<std::int64_t>((syncs_.back().seconds - syncs_.front().seconds) * 1e6) / own.syncs;
+  }
+  own.sync_waits_ms = env::SyncUnderWayNs() / kNsPerMs;
+  for (const ThreadCounters::Thread& thread : sources_.reactors.threads())
+    own.connections += thread.counted.connections_open;
+  own.access = sources_.access;
+  own.connections_max = sources_.connections_max;
+  own.spaces = std::ssize(sources_.backend.machine().spaces().all());
+  const std::vector<std::string> ports = sources_.port_troubles();
+  own.ports_failing = std::ssize(ports);
+  if (!ports.empty()) own.port_trouble = ports.front();
+  own.integrity = sources_.integrity();
+  return own;
+}
+
+std::vector<Vitals> Pulse::All() const {
+  std::vector<Vitals> all{Own()};
+  for (const auto& [peer, heard] : exchange_.heard()) {
+    if (heard.vitals && !FellSilent(heard)) all.push_back(*heard.vitals);
+  }
+  return all;
+}
+
+std::vector<Vitals> Pulse::AllForAnybody() const {
+  std::vector<Vitals> all = All();
+  if (!sources_.backend.cluster().auth_enabled) return all;
+  for (Vitals& one : all) WithholdPlaces(&one);
+  return all;
+}
+
+}  // namespace quorate::server::health

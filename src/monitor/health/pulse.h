@@ -1,0 +1,88 @@
+// Pulse: takes this member's vitals, tells them to the others every second, and keeps theirs.
+//
+// Made by Node, whose housekeeping calls Look; read for /vitals, /metrics and the status page. Thread rule: the
+// reactor's thread. Invariant: that thread never waits for the disk here, so a member can say that its disk hangs.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "env/clock.h"
+#include "env/disk.h"
+#include "env/peer_memory.h"
+#include "env/posix/tcp_transport.h"
+#include "host/group_backend.h"
+#include "monitor/health/exchange.h"
+#include "monitor/health/lag.h"
+#include "monitor/metrics/meter.h"
+#include "monitor/metrics/recovery_report.h"
+#include "monitor/metrics/thread_counters.h"
+#include "node/config/config.h"
+#include "replica/group.h"
+
+namespace quorate::server::health {
+
+class Pulse {
+ public:
+  struct Sources {
+    const ServeConfig& config;
+    replica::Group& group;
+    host::GroupBackend& backend;
+    const env::TcpTransport& transport;
+    env::Transport& links;  // the group's way to it
+    const env::PeerMemory& memory;
+    env::Disk& disk;
+    const env::Clock& clock;
+    ThreadCounters& reactors;
+    Meter& meter;
+    RecoveryReport& recovery;
+    std::size_t connections_max = 0;
+    std::function<bool()> disk_full;
+    std::function<std::vector<std::string>()> port_troubles;
+    std::function<Integrity()> integrity;
+    const AccessReport& access;
+  };
+
+  explicit Pulse(Sources sources);
+  // For the transport, in the group's place.
+  env::TransportListener& listener() { return exchange_; }
+  void Look(std::uint64_t now_ns);
+
+  Vitals Own() const;
+  // Its own, then those of whom it hears.
+  std::vector<Vitals> All() const;
+  // The same for the client port, where the list of members may be for users only.
+  std::vector<Vitals> AllForAnybody() const;
+
+ private:
+  struct Surveyor;
+  struct Syncs {
+    std::int64_t count = 0;
+    double seconds = 0;
+  };
+
+  void Beat(std::uint64_t now_ns);
+  void SurveyMachine();
+  std::vector<Seat> Seats() const;
+  bool FellSilent(const Exchange::Heard& heard) const;
+  std::int64_t SecondsSince(std::optional<std::uint64_t> then_ns) const;
+
+  const Sources sources_;
+  const std::uint64_t began_ns_;
+  const std::shared_ptr<Surveyor> surveyor_;
+  Exchange exchange_;
+  Lag lag_;
+  std::deque<Syncs> syncs_{Syncs()};  // since the start, as of each second of the last minute
+  std::uint64_t next_beat_ns_ = 0;
+  std::pair<ReplicaId, std::uint64_t> told_;  // leader and number of links
+  std::optional<std::uint64_t> leaderless_ns_;
+  std::optional<std::uint64_t> mixed_ns_;
+  std::int64_t backup_ms_ = 0;  // the newest that others have told of
+};
+
+}  // namespace quorate::server::health

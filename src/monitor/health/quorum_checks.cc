@@ -1,0 +1,171 @@
+// Who leads, who is missing, and who does not reach whom. See diagnosis.h.
+#include <algorithm>
+#include <utility>
+
+#include "monitor/health/diagnosis.h"
+
+namespace quorate::server::health {
+namespace {
+
+bool IsAboutTls(const std::string& trouble) {
+  return trouble.find("certificate") != std::string::npos || trouble.find("TLS") != std::string::npos;
+}
+
+bool HasEndedForPeers(const Vitals& member) {
+  return std::any_of(member.certificates.begin(), member.certificates.end(), [&](const Certificate& one) {
+    return one.flag.starts_with("--peer") && one.trouble.empty() && one.ends <= member.wall_ms / 1000;
+  });
+}
+
+bool FailsInTls(const Picture& picture) {
+  const auto refused = [](const Seat& seat) { return IsAboutTls(seat.trouble); };
+  return std::any_of(picture.heard().begin(), picture.heard().end(), [&](const Vitals& member) {
+    return HasEndedForPeers(member) || std::any_of(member.seats.begin(), member.seats.end(), refused);
+  });
+}
+
+// " (http://10.0.0.2:2380: connection refused)"
+std::string WhereAndWhy(const Seat& seat) {
+  if (seat.peer_url.empty()) return "";
+  return Say(" (", seat.peer_url, seat.trouble.empty() ? "" : ": ", seat.trouble, ")");
+}
+
+Remedy RenewRemedy() {
+  return {"Mend the members' certificates (docs/troubleshoot.md); new files are taken up without a restart"};
+}
+
+Finding Missing(const Picture& picture, const Seat& seat) {
+  const std::string name = picture.NameOf(seat.id);
+  const bool led = static_cast<bool>(picture.best().leader);
+  if (seat.set_back) {
+    return {Severity::kWarning,
+            Check::kReplaced,
+            name,
+            Say(name, " came back with an older copy of its disk or an empty one, and does not count under its old id"),
+            {{"Leave it running: it joins anew by itself as soon as the others have a majority without it"}}};
+  }
+  if (seat.name.empty()) {
+    return {Severity::kWarning,
+            Check::kReplaced,
+            name,
+            Say("member ", name, " was added or took another's place, and has not started", WhereAndWhy(seat)),
+            {{"Start it there with an empty directory and --join"},
+             {"If it is not wanted", Say("quorate member remove ", name)}}};
+  }
+  Finding found{Severity::kWarning, Check::kMemberDown, name, Say(name, " does not answer the others"), {}};
+  if (seat.silent_ms >= 0) found.what += Say(", last heard ", SaySeconds(seat.silent_ms / 1000), " ago");
+  found.what += WhereAndWhy(seat);
+  if (led && seat.votes && picture.best().VotersReached() == picture.best().Voters() / 2 + 1) {
+    found.what += "; one more loss stops the cluster";
+  }
+  if (IsAboutTls(seat.trouble) || HasEndedForPeers(picture.best())) {
+    found.mend = {RenewRemedy()};
+    return found;
+  }
+  found.mend = {
+      {"Start it. If it does not start, read its log and ask on its machine", "quorate doctor --data-dir DIR"}};
+  if (seat.trouble == kSaysNothing)
+    found.mend = {{"Its process or machine stands still, or the network drops everything: look there"}};
+  if (led) found.mend.push_back(ReplaceRemedy("If its machine or disk is gone", name));
+  return found;
+}
+
+// Members that run and have no link; each pair once.
+void CheckLinks(const Picture& picture, Findings* out) {
+  std::string gaps;
+  for (const Vitals& member : picture.heard()) {
+    std::vector<std::string> missed;
+    for (const Seat& seat : member.seats) {
+      const Vitals* other = picture.Of(seat.id);
+      if (seat.reached || other == nullptr) continue;
+      if (other > &member || other->Reaches(member.id)) missed.push_back(other->name + WhereAndWhy(seat));
+    }
+    if (!missed.empty()) gaps += Say(gaps.empty() ? "" : "; ", member.name, " does not reach ", SayNames(missed));
+  }
+  if (gaps.empty()) return;
+  const bool led = static_cast<bool>(picture.best().leader);
+  Finding found{
+      led ? Severity::kWarning : Severity::kCritical,
+      Check::kSplit,
+      "",
+      Say(led ? "members run and are cut off from each other: " : "the members are split, and nothing is written: ",
+          gaps),
+      {FailsInTls(picture) ? RenewRemedy()
+                           : Remedy{"Mend the network between their peer ports, both ways: routes, firewalls, names"}}};
+  if (!led)
+    found.mend.push_back(
+        {"They then go on by themselves. Do not recover or replace any: nothing is lost (docs/drills.md)"});
+  out->push_back(std::move(found));
+}
+
+Finding NoMajority(const Picture& picture, const std::vector<Seat>& away) {
+  const Vitals& best = picture.best();
+  const std::int64_t needed = best.Voters() / 2 + 1;
+  const std::int64_t up = best.Voters() - std::ssize(away);
+  Finding found{Severity::kCritical,
+                Check::kQuorum,
+                "",
+                Say("no quorum for ", SaySeconds(best.leaderless_seconds), ", nothing is written: ", up, " of ",
+                    best.Voters(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
+                {}};
+  if (FailsInTls(picture)) {
+    found.mend = {RenewRemedy()};  // who fails in a handshake is there
+    return found;
+  }
+  std::vector<std::string> names;
+  for (const Seat& seat : away) {
+    if (!seat.set_back) names.push_back(picture.NameOf(seat.id));
+  }
+  if (std::ssize(names) >= needed - up) {
+    found.mend.push_back({Say("Bring back ", std::ssize(names) > needed - up ? Say(needed - up, " of ") : "",
+                              SayNames(names), ": the cluster then goes on by itself, and nothing is lost")});
+    found.mend.push_back(
+        {"From here a split network looks the same: see on their machines whether they run, and never recover on both "
+         "sides"});
+  }
+  found.mend.push_back(
+      RecoverRemedy(Say("Only if they are lost for good: stop ", best.name, up > 1 ? ", which has come furthest," : ""),
+                    best.data_dir));
+  return found;
+}
+
+}  // namespace
+
+void CheckQuorum(const Picture& picture, Findings* out) {
+  const Vitals& best = picture.best();
+  std::vector<Seat> away;  // of the voters
+  for (const Seat& seat : best.seats) {
+    const std::string name = picture.NameOf(seat.id);
+    if (!picture.Runs(seat.id)) {
+      out->push_back(Missing(picture, seat));
+      if (seat.votes) away.push_back(seat);
+    } else if (!seat.votes) {
+      out->push_back({Severity::kNote,
+                      Check::kBehind,
+                      name,
+                      Say(name, " learns and has no vote"),
+                      {{"A new member gets one when it has caught up; one that was added with --learner by",
+                        Say("quorate member promote ", ShellWord(name))}}});
+    }
+  }
+  for (const Vitals& member : picture.heard()) {
+    if (!best.leader || best.SeatOf(member.id) != nullptr) continue;
+    out->push_back({Severity::kWarning,
+                    Check::kReplaced,
+                    member.name,
+                    Say(member.name, " still runs, but was removed or replaced"),
+                    {{"Stop it, and take it out of the clients' endpoints"}}});
+  }
+  if (!best.leader && 2 * std::ssize(away) >= best.Voters()) return out->push_back(NoMajority(picture, away));
+  const std::size_t before = out->size();
+  CheckLinks(picture, out);
+  if (best.leader || out->size() > before) return;
+  out->push_back(
+      {Severity::kCritical,
+       Check::kQuorum,
+       "",
+       Say("no leader for ", SaySeconds(best.leaderless_seconds), ", though a majority is up and linked"),
+       {{"Ask again in a moment. If it lasts, disks or links are too slow for --election-timeout: raise it on all"}}});
+}
+
+}  // namespace quorate::server::health

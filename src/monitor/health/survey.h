@@ -1,0 +1,43 @@
+// What the machine says about a member: its name, room on the disk, files set aside, when certificates end.
+//
+// Asked by Pulse in the background, and by `quorate doctor` for a member that does not run. Thread rule: blocks; a
+// CertificateSurvey has one thread at a time. Invariant: nothing is written.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "env/posix/tls_context.h"
+#include "monitor/health/vitals.h"
+
+namespace quorate::server::health {
+
+// The same in all containers of a machine, and says nothing else of it.
+std::string MachineMark();
+Room RoomAt(const std::string& path);
+// A folder of node/directory/set_aside.h; empty: none.
+std::string SetAsideIn(const std::string& data_dir);
+
+class CertificateSurvey {
+ public:
+  // The files of one end, and the flags that name its certificate and its CAs.
+  void Add(const env::TlsOptions& files, const std::string& certificate_flag, const std::string& ca_flag);
+  void AddMember(const env::TlsOptions& for_clients, const env::TlsOptions& for_peers);
+  // Files are read again only when they have changed.
+  std::vector<Certificate> Look();
+
+ private:
+  struct End {
+    env::TlsOptions files;
+    std::string certificate_flag;
+    std::string ca_flag;
+    std::vector<std::filesystem::file_time_type> read = {};
+    std::vector<Certificate> found = {};
+  };
+  static std::vector<Certificate> Read(const End& end);
+
+  std::vector<End> ends_;
+};
+
+}  // namespace quorate::server::health

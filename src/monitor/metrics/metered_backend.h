@@ -1,0 +1,93 @@
+// MeteredBackend: a coord::Backend that tells a Meter how long what its clients ask for takes, and hands everything on.
+//
+// Made by Node, for the frontends; what the server does by itself goes past it. Thread rule: the reactor's thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "coord/backend.h"
+#include "env/clock.h"
+#include "monitor/metrics/meter.h"
+
+namespace quorate::server {
+
+class MeteredBackend final : public coord::Backend {
+ public:
+  // `is_all`: whether the cluster has no other space, without which a snapshot is no backup of it.
+  MeteredBackend(coord::Backend& backend, const env::Clock& clock, Meter& meter, std::function<bool()> is_all)
+      : backend_(backend), clock_(clock), meter_(meter), is_all_(std::move(is_all)) {}
+
+  void Propose(const coord::RequestContext& context, coord::Command command,
+               std::function<void(Result<coord::CommandOutcome>)> done) override {
+    backend_.Propose(
+        context, std::move(command),
+        [this, began = clock_.MonotonicNs(), done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
+          const std::uint64_t now = clock_.MonotonicNs();
+          if (outcome.ok()) meter_.Wrote(now, now - began);
+          done(std::move(outcome));
+        });
+  }
+  void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override {
+    backend_.ReadBarrier(context, [this, began = clock_.MonotonicNs(), done = std::move(done)](Status status) {
+      const std::uint64_t now = clock_.MonotonicNs();
+      if (status.ok()) meter_.Read(now, now - began);
+      done(std::move(status));
+    });
+  }
+  void Read(const coord::RequestContext& context, coord::Query query,
+            std::function<void(Result<coord::Answer>)> done) override {
+    backend_.Read(context, std::move(query), std::move(done));
+  }
+  void Admit(const coord::RequestContext& context, coord::Right right, std::function<void(Status)> done) override {
+    backend_.Admit(context, right, std::move(done));
+  }
+  coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
+                           std::function<void(Result<Revision>)> created) override {
+    return backend_.Watch(context, std::move(request), sink, std::move(created));
+  }
+  void CancelWatch(coord::WatchHandle watch) override { backend_.CancelWatch(watch); }
+  void AskProgress(std::vector<coord::WatchHandle> watches,
+                   std::function<void(std::optional<Revision>)> done) override {
+    backend_.AskProgress(std::move(watches), std::move(done));
+  }
+  void ResumeWatches() override { backend_.ResumeWatches(); }
+  coord::ClusterView cluster() const override { return backend_.cluster(); }
+  void MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) override {
+    backend_.MoveLeader(context, to, std::move(done));
+  }
+  Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
+    Result<std::unique_ptr<coord::SnapshotDownload>> download = backend_.OpenSnapshot(format);
+    if (download.ok() && is_all_()) *download = std::make_unique<Download>(std::move(*download), *this);
+    return download;
+  }
+
+ private:
+  // Counts as a backup when its last piece is taken.
+  class Download final : public coord::SnapshotDownload {
+   public:
+    Download(std::unique_ptr<coord::SnapshotDownload> download, MeteredBackend& of)
+        : download_(std::move(download)), of_(of) {}
+    std::uint64_t size_estimate_bytes() const override { return download_->size_estimate_bytes(); }
+    void Next(std::function<void(Result<Piece>)> done) override {
+      download_->Next([&of = of_, done = std::move(done)](Result<Piece> piece) {
+        if (piece.ok() && piece->last) of.meter_.Saved(of.clock_.WallNs());
+        done(std::move(piece));
+      });
+    }
+
+   private:
+    const std::unique_ptr<coord::SnapshotDownload> download_;
+    MeteredBackend& of_;
+  };
+
+  coord::Backend& backend_;
+  const env::Clock& clock_;
+  Meter& meter_;
+  const std::function<bool()> is_all_;
+};
+
+}  // namespace quorate::server

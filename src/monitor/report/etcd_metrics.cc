@@ -1,0 +1,216 @@
+#include "monitor/report/etcd_metrics.h"
+
+#include <google/protobuf/descriptor.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <numeric>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/version.h"
+#include "env/posix/sync_times.h"
+#include "frontend/etcd/http/http_endpoints.h"
+#include "frontend/etcd/wiring.h"
+#include "node/process/descriptors.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::array<const char*, 17> kCodeNames = {
+    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+    "DataLoss", "Unauthenticated"};
+
+class Numbers {
+ public:
+  explicit Numbers(Exposition* out) : out_(*out) {}
+  template <class Value>
+  void Gauge(const char* name, const char* help, Value value) {
+    out_.Gauge(name, help, static_cast<double>(value));
+  }
+  template <class Value>
+  void Counter(const char* name, const char* help, Value value) {
+    out_.Counter(name, help, static_cast<double>(value));
+  }
+
+ private:
+  Exposition& out_;
+};
+
+// `name`="hexadecimal id", as etcd's labels say members.
+std::string LabelOf(const char* name, ReplicaId id) {
+  char hex[16];
+  const auto [end, error] = std::to_chars(hex, hex + sizeof hex, id.value, 16);
+  static_cast<void>(error);
+  return std::string(name).append("=\"").append(hex, end).append("\"");
+}
+
+void AddServer(const MetricsSources& sources, Exposition* out) {
+  Numbers numbers(out);
+  const replica::GroupStatus status = sources.group.status();
+  const bool leads = status.leadership.role == consensus::Role::kLeader;
+  numbers.Gauge("etcd_server_has_leader", "Whether a leader is known: 1 is yes.", status.leadership.leader ? 1 : 0);
+  numbers.Gauge("etcd_server_is_leader", "Whether this member leads: 1 is yes.", leads ? 1 : 0);
+  const std::vector<ReplicaId>& learners = sources.group.membership().learners;
+  numbers.Gauge("etcd_server_is_learner", "Whether this member only learns: 1 is yes.",
+                std::count(learners.begin(), learners.end(), sources.self));
+  out->Head("etcd_server_id", "Which member this is.", "gauge");
+  out->Sample("etcd_server_id", LabelOf("server_id", sources.self), 1);
+  numbers.Counter("etcd_server_leader_changes_seen_total", "Leaders that this member has seen come.",
+                  sources.leaders());
+  numbers.Gauge("etcd_server_proposals_committed_total", "Decided proposals.", status.commit.value);
+  numbers.Gauge("etcd_server_proposals_applied_total", "Executed proposals.", status.applied.value);
+  numbers.Gauge("etcd_server_proposals_pending", "Proposals without an answer yet.", status.proposals_pending);
+  numbers.Counter("etcd_server_proposals_failed_total", "Proposals that failed.", status.proposals_failed);
+  const frontend::etcd::HealthAnswers& health = sources.frontend.health_answers();
+  numbers.Counter("etcd_server_health_success", "Times that /health said yes.", health.healthy);
+  numbers.Counter("etcd_server_health_failures", "Times that /health said no.", health.unhealthy);
+  if (sources.quota_bytes > 0) {
+    numbers.Gauge("etcd_server_quota_backend_bytes", "What the keyspace may have.", sources.quota_bytes);
+  }
+}
+
+// As /version says them; of the cluster's, etcd's metric has the first two numbers.
+void AddVersions(Exposition* out) {
+  const frontend::etcd::Options speaks;
+  const auto version = [out](const std::string& whose, const std::string& value) {
+    const std::string name = "etcd_" + whose + "_version";
+    out->Head(name, "Which version it speaks as: 1 is this one.", "gauge");
+    out->Sample(name, whose + "_version=\"" + value + "\"", 1);
+  };
+  version("server", speaks.server_version);
+  version("cluster", speaks.cluster_version.substr(0, speaks.cluster_version.rfind('.')));
+  out->Head("quorate_build_info", "Which build this is: 1 is this one.", "gauge");
+  out->Sample("quorate_build_info",
+              "version=\"" + std::string(Version()) + "\",commit=\"" + std::string(Commit()) + "\"", 1);
+}
+
+void AddKeyspace(const MetricsSources& sources, Exposition* out) {
+  Numbers numbers(out);
+  coord::Machine& machine = sources.machine;
+  const coord::MachineStats stats = machine.stats();
+  constexpr const char* kSize = "The size that the quota counts, in bytes.";
+  numbers.Gauge("etcd_mvcc_db_total_size_in_bytes", kSize, machine.size_bytes());
+  numbers.Gauge("etcd_debugging_mvcc_db_total_size_in_bytes", kSize, machine.size_bytes());
+  numbers.Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", kSize, machine.size_bytes());
+  numbers.Gauge("etcd_debugging_mvcc_keys_total", "Keys that are there.", stats.keyspace.live_keys);
+  numbers.Counter("etcd_mvcc_put_total", "Keys written.", stats.keyspace.puts);
+  numbers.Counter("etcd_mvcc_delete_total", "Keys deleted.", stats.keyspace.deletes);
+  numbers.Gauge("etcd_debugging_mvcc_current_revision", "The keyspace's revision.", machine.revision());
+  numbers.Gauge("etcd_debugging_mvcc_compact_revision", "Revisions below are gone.", machine.compact_revision());
+  numbers.Gauge("etcd_debugging_mvcc_watcher_total", "Watches.", machine.watches().size());
+}
+
+void AddPeers(const MetricsSources& sources, Exposition* out) {
+  const std::map<ReplicaId, env::TcpPeerState> peers = sources.transport.peers();
+  if (peers.empty()) return;
+  out->Head("etcd_network_active_peers", "Whether there is a link to the member: 1 is yes.", "gauge");
+  for (const auto& [id, peer] : peers) {
+    out->Sample("etcd_network_active_peers", LabelOf("Local", sources.self) + "," + LabelOf("Remote", id),
+                peer.linked ? 1 : 0);
+  }
+  out->Head("etcd_network_peer_sent_failures_total", "Times that the member could not be reached or its link was lost.",
+            "counter");
+  for (const auto& [id, peer] : peers) {
+    out->Sample("etcd_network_peer_sent_failures_total", LabelOf("To", id), static_cast<double>(peer.failures));
+  }
+  out->Head("etcd_network_peer_round_trip_time_seconds", "How long the way to the member and back takes.", "histogram");
+  for (const auto& [id, times] : sources.peer_times.times()) {
+    out->Samples("etcd_network_peer_round_trip_time_seconds", LabelOf("To", id), times);
+  }
+}
+
+void AddDiskAndNetwork(const MetricsSources& sources, Exposition* out) {
+  out->Histogram("etcd_disk_wal_fsync_duration_seconds", "How long the syncs of the log took.", env::ReadSyncTimes());
+  out->Histogram("etcd_disk_backend_commit_duration_seconds",
+                 "How long it took to make batches durable in the keyspace's files.",
+                 sources.machine.stats().engine.write_times);
+  Numbers numbers(out);
+  const env::TcpTransportCounters peers = sources.transport.counters();
+  numbers.Counter("etcd_network_peer_sent_bytes_total", "Bytes to other members.", peers.bytes_sent);
+  numbers.Counter("etcd_network_peer_received_bytes_total", "Bytes from other members.", peers.bytes_received);
+  if (!sources.reactors.has_port()) return;
+  const net::TransportBytes clients = sources.reactors.Total().bytes;
+  numbers.Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes to clients.", clients.sent);
+  numbers.Counter("etcd_network_client_grpc_received_bytes_total", "Bytes from clients.", clients.received);
+}
+
+std::string_view TypeOf(const google::protobuf::MethodDescriptor* method) {
+  if (method == nullptr) return "unary";
+  if (method->client_streaming()) return method->server_streaming() ? "bidi_stream" : "client_stream";
+  return method->server_streaming() ? "server_stream" : "unary";
+}
+
+// The labels of go-grpc-prometheus, of a path "/package.Service/Method".
+std::string LabelsOf(const std::string& path) {
+  const std::size_t slash = path.rfind('/');
+  const std::string service = path.substr(1, slash - 1);
+  const std::string name = path.substr(slash + 1);
+  const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
+      std::string(service).append(".").append(name));
+  std::string labels = "grpc_method=\"";
+  labels.append(name).append("\",grpc_service=\"").append(service).append("\",grpc_type=\"").append(TypeOf(method));
+  return labels.append("\"");
+}
+
+void AddCalls(const ThreadCounters& reactors, Exposition* out) {
+  std::map<std::string, net::MethodMetrics, std::less<>> methods = reactors.Total().methods;
+  for (std::string& path : frontend::etcd::EtcdFrontend::Methods()) methods.try_emplace(std::move(path));
+  out->Head("grpc_server_started_total", "Calls begun.", "counter");
+  for (const auto& [path, method] : methods) {
+    out->Sample("grpc_server_started_total", LabelsOf(path), static_cast<double>(method.started));
+  }
+  out->Head("grpc_server_handled_total", "Calls ended, by their code.", "counter");
+  for (const auto& [path, method] : methods) {
+    const std::string labels = LabelsOf(path);
+    for (std::size_t code = 0; code < method.ended.size(); ++code) {
+      if (method.ended[code] == 0 && code != 0) continue;
+      out->Sample("grpc_server_handled_total",
+                  std::string("grpc_code=\"").append(kCodeNames[code]).append("\",") + labels,
+                  static_cast<double>(method.ended[code]));
+    }
+  }
+  out->Head("grpc_server_handling_seconds", "How long the calls took that have ended.", "histogram");
+  std::map<std::string, std::vector<TimeHistogram>> times;
+  for (const ThreadCounters::Thread& thread : reactors.threads()) {
+    for (const auto& [path, method] : thread.counted.methods) times[path].push_back(method.times);
+  }
+  for (const auto& [path, parts] : times) out->SamplesOfAll("grpc_server_handling_seconds", LabelsOf(path), parts);
+  const net::MethodMetrics& watch = methods["/etcdserverpb.Watch/Watch"];
+  const std::uint64_t open = watch.started - std::accumulate(watch.ended.begin(), watch.ended.end(), std::uint64_t{0});
+  out->Gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches.", static_cast<double>(open));
+}
+
+void AddProcess(Exposition* out) {
+  Numbers numbers(out);
+  const std::uint64_t open = OpenFiles();
+  rlimit limit{};
+  ::getrlimit(RLIMIT_NOFILE, &limit);
+  numbers.Gauge("process_open_fds", "Open file descriptors.", open);
+  numbers.Gauge("process_max_fds", "How many there may be.", limit.rlim_cur);
+  numbers.Gauge("os_fd_used", "Open file descriptors.", open);
+  numbers.Gauge("os_fd_limit", "How many there may be.", limit.rlim_cur);
+}
+
+}  // namespace
+
+void AddEtcdMetrics(const MetricsSources& sources, Exposition* out) {
+  AddServer(sources, out);
+  AddVersions(out);
+  AddKeyspace(sources, out);
+  AddDiskAndNetwork(sources, out);
+  AddPeers(sources, out);
+  if (sources.reactors.has_port()) AddCalls(sources.reactors, out);
+  AddProcess(out);
+}
+
+}  // namespace quorate::server

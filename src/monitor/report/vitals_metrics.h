@@ -1,0 +1,13 @@
+// A member's vitals as numbers, so that alerts can ask what `quorate doctor` asks.
+//
+// Used by RenderMetrics. Thread rule: pure.
+#pragma once
+
+#include "monitor/health/vitals.h"
+#include "monitor/metrics/exposition.h"
+
+namespace quorate::server {
+
+void AddVitalsMetrics(const health::Vitals& own, Exposition* out);
+
+}  // namespace quorate::server
