@@ -29,7 +29,7 @@ foreach(folder base txn env consensus wal replica store coord host worker spaces
 endforeach()
 if(NOT QUORATE_SIM_ONLY)
   add_subdirectory(proto)
-  foreach(folder dtx net frontend frontend/dns client node backup monitor server cli drivers)
+  foreach(folder dtx net frontend frontend/dns client node backup monitor sql server cli)
     add_subdirectory(src/${folder})
   endforeach()
   add_subdirectory(tests)

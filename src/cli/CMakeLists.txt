@@ -28,7 +28,7 @@ if(CMAKE_BUILD_TYPE STREQUAL Release)
   find_library(JEMALLOC_LIBRARY NAMES libjemalloc_pic.a REQUIRED)
   target_link_libraries(quorate PRIVATE ${JEMALLOC_LIBRARY})
   # Of an inline function the linker takes the first copy, which must not be a command's: all else comes before them.
-  foreach(library base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn node backup monitor server client
+  foreach(library base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn node backup monitor sql server client
                   client_library load sim)
     get_target_property(type quorate_${library} TYPE)
     if(type STREQUAL STATIC_LIBRARY)

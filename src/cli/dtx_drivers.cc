@@ -12,8 +12,8 @@
 
 #include "cli/connection.h"
 #include "cli/dtx_spaces.h"
-#include "server/databases/drivers_process.h"
-#include "server/databases/ledger_server.h"
+#include "sql/service/drivers_process.h"
+#include "sql/service/ledger_server.h"
 
 namespace quorate::cli {
 namespace {

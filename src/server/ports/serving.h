@@ -22,7 +22,6 @@
 #include "net/listener.h"
 #include "node/process/descriptors.h"
 #include "server/consul/port.h"
-#include "server/databases/drivers.h"
 #include "server/ports/access_survey.h"
 #include "server/ports/admin.h"
 #include "server/ports/front.h"
@@ -33,6 +32,7 @@
 #include "server/spaces/doors/entrances.h"
 #include "server/spaces/fleet_node.h"
 #include "server/zookeeper/port.h"
+#include "sql/service/drivers.h"
 
 namespace quorate::server {
 

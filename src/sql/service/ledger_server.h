@@ -11,7 +11,7 @@
 #include "base/result.h"
 #include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
-#include "server/databases/remote_store.h"
+#include "sql/service/remote_store.h"
 
 namespace quorate::server {
 

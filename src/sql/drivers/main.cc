@@ -12,10 +12,10 @@
 #include <utility>
 
 #include "client/etcd_client.h"
-#include "drivers/recoverer.h"
-#include "drivers/run.h"
 #include "dtx/settings.h"
 #include "env/posix/tls_context.h"
+#include "sql/drivers/recoverer.h"
+#include "sql/drivers/run.h"
 
 namespace quorate::drivers {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "base/result.h"
 #include "client/etcd_client.h"
-#include "drivers/database.h"
+#include "sql/drivers/database.h"
 
 namespace quorate::drivers {
 

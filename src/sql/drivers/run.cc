@@ -1,4 +1,4 @@
-#include "drivers/run.h"
+#include "sql/drivers/run.h"
 
 #include <cstdio>
 #include <future>
@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "client/ledger/ledger_client.h"
-#include "drivers/recoverer.h"
 #include "dtx/host.h"
 #include "dtx/wire.h"
+#include "sql/drivers/recoverer.h"
 #include "txn/sql/retention.h"
 #include "txn/sql/two_phase.h"
 

@@ -16,7 +16,7 @@
 #include "net/listener.h"
 #include "net/reactor.h"
 #include "node/config/config.h"
-#include "server/databases/drivers_process.h"
+#include "sql/service/drivers_process.h"
 
 namespace quorate::server {
 

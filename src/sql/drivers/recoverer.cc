@@ -1,4 +1,4 @@
-#include "drivers/recoverer.h"
+#include "sql/drivers/recoverer.h"
 
 #include <algorithm>
 #include <chrono>

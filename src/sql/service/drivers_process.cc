@@ -1,4 +1,4 @@
-#include "server/databases/drivers_process.h"
+#include "sql/service/drivers_process.h"
 
 #include <fcntl.h>
 #include <spawn.h>

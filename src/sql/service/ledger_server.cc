@@ -1,4 +1,4 @@
-#include "server/databases/ledger_server.h"
+#include "sql/service/ledger_server.h"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -18,7 +18,7 @@
 #include "net/listener.h"
 #include "net/reactor.h"
 #include "node/config/secrets.h"
-#include "server/databases/drivers_process.h"
+#include "sql/service/drivers_process.h"
 
 namespace quorate::server {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "drivers/database.h"
+#include "sql/drivers/database.h"
 
 namespace quorate::drivers {
 namespace {

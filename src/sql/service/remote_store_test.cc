@@ -1,5 +1,5 @@
 // A store that is somewhere else: what it answers comes back as it is, and no request is executed twice.
-#include "server/databases/remote_store.h"
+#include "sql/service/remote_store.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/databases/remote_store.h"
+#include "sql/service/remote_store.h"
 
 #include <optional>
 #include <utility>

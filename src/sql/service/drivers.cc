@@ -1,4 +1,4 @@
-#include "server/databases/drivers.h"
+#include "sql/service/drivers.h"
 
 #include <sys/stat.h>
 

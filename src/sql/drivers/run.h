@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "client/ledger/space_steps.h"
-#include "drivers/database.h"
 #include "dtx/settings.h"
+#include "sql/drivers/database.h"
 
 namespace quorate::drivers {
 
