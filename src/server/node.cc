@@ -40,8 +40,8 @@
 #include "server/consul/port.h"
 #include "server/ports/early_port.h"
 #include "server/ports/serving.h"
-#include "server/spaces/fleet_node.h"
-#include "server/zookeeper/ensemble/first_start.h"
+#include "server/services/fleet_node.h"
+#include "server/zookeeper/first_start.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "wal/log.h"
 

@@ -73,7 +73,7 @@ set(parsers
     node/directory/data_directory.cc backup/restore/space_file.cc
     monitor/health/cluster_checks.cc monitor/health/diagnosis.cc monitor/health/finding.cc monitor/health/member_checks.cc
     monitor/health/access.cc monitor/health/integrity_checks.cc monitor/health/quorum_checks.cc monitor/health/vitals.cc
-    frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/auth/subject.cc node/config/zookeeper/properties.cc
+    frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/subject.cc node/config/zookeeper/properties.cc
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
     node/config/zoo_cfg.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)

@@ -19,7 +19,8 @@ from planted_tree import BUILD, ROOT, TREE, WORK, last
 # Folder below src/ -> the test executables that know it best.
 SUITES = {
     "consensus": ["consensus"], "wal": ["wal"], "replica": ["replica"], "store": ["store", "store_rocksdb"], "coord": ["coord"],
-    "host": ["host"], "server": ["server"], "frontend": ["frontend"],
+    "host": ["host"], "node": ["node"], "backup": ["backup"], "monitor": ["monitor"], "sql": ["sql"], "server": ["server"],
+    "frontend": ["frontend"],
 }
 PROGRAMS = {"store_rocksdb": "src/store/engine_rocksdb/store_rocksdb_test"}
 PROTOCOLS = ("raft", "paxos", "zab")

@@ -3,7 +3,7 @@
 #include "cli/space/spaces_client.h"
 #include "coord/space/texts.h"
 #include "coord/space/types.h"
-#include "server/spaces/overview.h"
+#include "server/services/overview.h"
 
 namespace quorate::cli::doctor {
 namespace {

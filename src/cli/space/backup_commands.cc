@@ -21,7 +21,7 @@
 #include "cli/table.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
-#include "server/spaces/messages.h"
+#include "server/services/messages.h"
 #include "spaces/manager/nursery.h"
 
 namespace quorate::cli::space {

@@ -11,8 +11,8 @@
 #include "net/listener.h"
 #include "node/config/consul_settings.h"
 #include "node/config/secrets.h"
-#include "server/consul/checks/runner.h"
-#include "server/consul/dns/port.h"
+#include "server/consul/check_runner.h"
+#include "server/consul/dns_port.h"
 #include "store/engine_rocksdb/work_pool.h"
 
 namespace quorate::server::consul {

@@ -11,7 +11,7 @@
 #include "monitor/report/metrics.h"
 #include "monitor/status/status_json.h"
 #include "net/grpc_server.h"
-#include "server/spaces/overview.h"
+#include "server/services/overview.h"
 
 namespace quorate::server {
 

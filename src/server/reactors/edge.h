@@ -16,7 +16,7 @@
 #include "env/posix/os_random.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "net/listener.h"
-#include "server/spaces/doors/doors.h"
+#include "server/routing/doors.h"
 #include "worker/edge_backend.h"
 
 namespace quorate::server {

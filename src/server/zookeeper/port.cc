@@ -10,12 +10,12 @@
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
 #include "node/config/zookeeper/settings.h"
-#include "server/zookeeper/ensemble/reconfig.h"
+#include "server/zookeeper/figures.h"
+#include "server/zookeeper/http_ports.h"
 #include "server/zookeeper/opening.h"
+#include "server/zookeeper/reconfig.h"
 #include "server/zookeeper/socket.h"
-#include "server/zookeeper/words/figures.h"
-#include "server/zookeeper/words/http_ports.h"
-#include "server/zookeeper/words/words.h"
+#include "server/zookeeper/words.h"
 
 namespace quorate::server::zookeeper {
 namespace {

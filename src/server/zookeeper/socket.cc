@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/zookeeper/auth/subject.h"
+#include "server/zookeeper/subject.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -1,5 +1,5 @@
 // The methods of quorate.v1.Transactions that reach several spaces. The node answers them at home
-// (server/spaces/across_service.h); it is told where the call was made, which no client can say for itself.
+// (server/services/across_service.h); it is told where the call was made, which no client can say for itself.
 //
 // Called by EtcdFrontend. Thread rule: the reactor's thread.
 #pragma once

@@ -1,0 +1,55 @@
+#include "server/consul/dns_port.h"
+
+#include "host/group_host.h"
+#include "monitor/metrics/exposition.h"
+
+namespace quorate::server::consul {
+
+DnsPort::DnsPort(const Port::Surroundings& around, const frontend::consul::Options& options,
+                 frontend::consul::Authority& authority, env::Pacer& pacer, const frontend::dns::Settings& settings)
+    : reactor_(around.reactor),
+      pacer_(pacer),
+      directory_(around.host.machine().consul(), authority,
+                 {options.datacenter, options.node, settings.token, settings.only_passing,
+                  [&host = around.host] { return host.present().once(); }}),
+      responder_(settings, directory_, around.random.Next()) {}
+
+Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
+  const Result<std::uint16_t> port =
+      streams_.emplace_back(reactor_, responder_, pacer_, connections_max).Listen(address);
+  RETURN_IF_ERROR(port.status());
+  address.port = *port;
+  return datagrams_.emplace_back(reactor_, responder_).Listen(address);
+}
+
+void DnsPort::Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max) {
+  if (streams_.empty()) streams_.emplace_back(reactor_, responder_, pacer_, connections_max);
+  const Result<HostPort> peer = env::ParseHostPort(stream->peer());
+  const std::optional<net::IpAddress> from = net::IpAddress::Parse(peer.ok() ? peer->host : "");
+  if (from) streams_.front().Serve(std::move(stream), *from);
+}
+
+std::string DnsPort::AnswerDatagram(std::string_view question, const net::IpAddress& from) {
+  std::string answer;
+  responder_.AnswerDatagram(question, from, net::Reactor::CoarseNowNs(), &answer);
+  return answer;
+}
+
+std::string DnsPort::Metrics() const {
+  using enum frontend::dns::Code;
+  auto [answers, truncated, limited] = responder_.counters();
+  Exposition page;
+  page.Counters("quorate_dns_answers_total", "DNS questions that were answered.", "code",
+                {{"NOERROR", answers[kNoError]},
+                 {"FORMERR", answers[kFormatError]},
+                 {"SERVFAIL", answers[kServerFailure]},
+                 {"NXDOMAIN", answers[kNoSuchName]},
+                 {"NOTIMP", answers[kNotImplemented]},
+                 {"REFUSED", answers[kRefused]},
+                 {"BADVERS", answers[kBadVersion]}});
+  page.Counter("quorate_dns_truncated_total", "Answers that had no room for all records.", truncated);
+  page.Counter("quorate_dns_limited_total", "Questions over the rate, whose senders were told to use TCP.", limited);
+  return page.Take();
+}
+
+}  // namespace quorate::server::consul

@@ -1,0 +1,68 @@
+// Doors: one reactor's side of etcd's port. It finds out which space a call is for, and gives it to that one's room;
+// a call that chooses none goes straight to default's frontend.
+//
+// Made by Node for home and by each Edge. Thread rule: that reactor's thread. Its timer runs while there are rooms.
+// Invariant: address, server name and metadata never disagree in a call that is served, and what has chosen a space
+// that is not there is refused.
+#pragma once
+
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "frontend/etcd/etcd_frontend.h"
+#include "frontend/etcd/http/gateway.h"
+#include "server/routing/lobby.h"
+#include "worker/trips.h"
+
+namespace quorate::server::spaces {
+
+class Room;
+
+class Doors final : public net::GrpcService, public net::HttpService {
+ public:
+  // `plain` is default's frontend, and `wiring` what that was made of. At home there is no `crossing`, and
+  // `reactor` is 0.
+  Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::Crossing* crossing,
+        std::size_t reactor);
+  ~Doors() override;
+
+  std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
+  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+  bool HasService(std::string_view service) const override { return plain_.HasService(service); }
+  std::optional<bool> MayHaveRun(const Status& failed) const override { return plain_.MayHaveRun(failed); }
+  // Only what OpenHttp has left, which is default's.
+  void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
+    plain_.Handle(request, std::move(done));
+  }
+  std::optional<net::HttpHeaders> AcceptWebSocket(const net::HttpRequest& request) override {
+    return plain_.AcceptWebSocket(request);
+  }
+
+ private:
+  using Rooms = std::map<std::string, std::unique_ptr<Room>>;
+
+  Result<Room*> Choose(const net::Entrance* entrance, const std::optional<std::string>& named);  // null: plain_
+  Result<Room*> RoomOf(const std::string& name);
+  void OnEntered(const std::string& name, Lobby::Entered entered);
+  Rooms::iterator Close(Rooms::iterator room);
+  void SweepLater();
+  void Sweep();
+
+  frontend::etcd::EtcdFrontend& plain_;
+  const frontend::etcd::Wiring wiring_;
+  Lobby& lobby_;
+  edge::Window* const window_;
+  const std::size_t reactor_;
+  std::optional<edge::Trips<std::string, Lobby::Entered>> entries_;
+  frontend::etcd::Passwords passwords_;  // whose thread all rooms use
+  frontend::etcd::Gateway gateway_;      // of all rooms: its calls come back to Open
+  Rooms rooms_;
+  std::list<std::unique_ptr<Room>> closed_;
+  env::TimerId timer_ = 0;
+};
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,39 @@
+// Entrances: all by which a node's clients reach its spaces, wired; but for the Doors, of which each reactor has its
+// own.
+//
+// Made by Node. Thread rule: the home thread. It is destroyed after all Doors, and before the fleet.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "net/listener.h"
+#include "node/config/config.h"
+#include "server/routing/lobby.h"
+#include "spaces/backends.h"
+
+namespace quorate::server::spaces {
+
+class Entrances {
+ public:
+  struct Parts {
+    const ServeConfig& config;
+    fleet::Fleet& fleet;
+    fleet::Backends& backends;
+    net::Reactor& reactor;
+    net::Listener& listener;  // of etcd's port
+    std::shared_ptr<env::TlsContext> tls;
+  };
+
+  static std::unique_ptr<Entrances> Make(const Parts& parts);
+  virtual ~Entrances() = default;
+
+  virtual Lobby& lobby() = 0;
+  virtual Status Open() = 0;  // once the listener accepts, and the node's own ports are taken
+  virtual void Tick() = 0;    // with the chores
+  virtual std::vector<std::string> Troubles() const = 0;
+  virtual std::string Metrics() const = 0;
+};
+
+}  // namespace quorate::server::spaces

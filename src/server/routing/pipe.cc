@@ -1,0 +1,65 @@
+#include "server/routing/pipe.h"
+
+#include <algorithm>
+
+namespace quorate::server::spaces {
+
+void Pipe::Hear(Word word, std::string_view data) {
+  if (word == Word::kEnd || word == Word::kClose || input_.size() + data.size() > kWindowBytes) input_ended_ = true;
+  if (word == Word::kData && !input_ended_) input_.append(data);
+  if (word == Word::kTaken) under_way_ -= std::min(under_way_, kTakenBytes);
+  if (word == Word::kClose) say_ = nullptr;
+  Wake();
+}
+
+net::IoResult Pipe::Read(std::span<char> into) {
+  if (input_.empty()) return {input_ended_ ? net::IoResult::State::kClosed : net::IoResult::State::kWouldBlock};
+  const std::size_t bytes = input_.copy(into.data(), into.size());
+  input_.erase(0, bytes);
+  if (input_.empty()) input_.shrink_to_fit();
+  for (taken_ += bytes; taken_ >= kTakenBytes && !broken(); taken_ -= kTakenBytes) say_(Word::kTaken, {});
+  return {.bytes = bytes};
+}
+
+net::IoResult Pipe::Write(std::string_view from) {
+  if (broken()) return {net::IoResult::State::kClosed};
+  const std::string_view part = from.substr(0, kWindowBytes - under_way_);
+  if (!part.empty()) say_(Word::kData, part);
+  under_way_ += part.size();
+  return {part.size() < from.size() ? net::IoResult::State::kWouldBlock : net::IoResult::State::kOk, part.size()};
+}
+
+void Pipe::WaitReadable(std::shared_ptr<net::StreamEvents> events) {
+  reader_ = std::move(events);
+  Wake();
+}
+
+void Pipe::WaitWritable(std::shared_ptr<net::StreamEvents> events) {
+  writer_ = std::move(events);
+  Wake();
+}
+
+bool Pipe::EndWrites() {
+  if (!broken()) say_(Word::kEnd, {});
+  return true;
+}
+
+void Pipe::Close() {
+  open_.reset();
+  if (!broken()) say_(Word::kClose, {});
+  Hear(Word::kClose, {});  // who waits may own this, and is let go from the loop
+}
+
+void Pipe::Wake() {
+  if (!input_.empty() || input_ended_) Tell(std::move(reader_), &net::StreamEvents::OnReadable);
+  if (under_way_ < kWindowBytes || broken()) Tell(std::move(writer_), &net::StreamEvents::OnWritable);
+}
+
+void Pipe::Tell(std::shared_ptr<net::StreamEvents> who, void (net::StreamEvents::*what)()) {
+  if (who == nullptr) return;
+  executor_.Post([who = std::move(who), what, open = std::weak_ptr(open_)] {
+    if (!open.expired()) (*who.*what)();
+  });
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,70 @@
+#include "server/services/across_messages.h"
+
+#include <utility>
+
+#include "coord/checks.h"
+#include "coord/space/texts.h"
+#include "frontend/etcd/calls/fence_metadata.h"
+#include "frontend/etcd/kv/convert.h"
+
+namespace quorate::server::spaces {
+
+Result<txn::Part> TakePart(v1::Part& wire, const NamedGroup& space, std::size_t operations_max) {
+  if (wire.space_id() != 0 && wire.space_id() != space.group.value) return coord::errors::SpaceDeleted();
+  etcdserverpb::TxnRequest request;
+  request.mutable_compare()->Swap(wire.mutable_compare());
+  request.mutable_success()->Swap(wire.mutable_success());
+  request.mutable_failure()->Swap(wire.mutable_failure());
+  txn::Part part{space.name, space.group, frontend::etcd::FromWire(&request)};
+  RETURN_IF_ERROR(coord::CheckTxn(part.request, operations_max));
+  if (std::cmp_greater(wire.unchanged_size(), operations_max)) return coord::errors::TooManyOps();
+  for (const v1::Part::Unchanged& keys : wire.unchanged()) {
+    if (keys.key().empty()) return coord::errors::EmptyKey();
+    if (keys.since() <= 0)
+      return Status::InvalidArgument("quorate: `since` is the revision at which the keys were read");
+    part.unchanged.push_back({keys.key(), keys.range_end(), keys.since()});
+  }
+  if (!wire.fence().empty()) RETURN_IF_ERROR(frontend::etcd::ParseFences(wire.fence(), &part.fences));
+  return part;
+}
+
+std::string EncodeRunAnswer(txn::TransactionAnswer answer, const std::vector<NamedGroup>& spaces,
+                            std::uint64_t bytes_max) {
+  v1::RunResponse wire;
+  wire.set_id(answer.id);
+  wire.set_succeeded(answer.succeeded);
+  wire.set_repeated(answer.repeated);
+  std::uint64_t bytes = 0;
+  for (std::size_t i = 0; i < answer.parts.size(); ++i) {
+    txn::PartAnswer& told = answer.parts[i];
+    v1::PartResponse& part = *wire.add_parts();
+    part.set_space(spaces[i].name);
+    part.set_space_id(spaces[i].group.value);
+    part.set_compares_hold(told.compares_hold);
+    part.set_revision(told.revision);
+    etcdserverpb::TxnResponse ran;
+    frontend::etcd::ToWire(coord::TxnResponse{answer.succeeded, std::move(told.responses)}, told.revision, &ran);
+    bytes += ran.ByteSizeLong();
+    part.set_responses_lost(told.responses_lost || (bytes_max != 0 && bytes > bytes_max));
+    if (!part.responses_lost()) part.mutable_responses()->Swap(ran.mutable_responses());
+  }
+  return wire.SerializeAsString();
+}
+
+v1::HeldPart HeldPartOf(const txn::HeldPart& part) {
+  v1::HeldPart wire;
+  wire.set_id(part.id);
+  wire.set_space(part.space);
+  wire.set_since_ms(part.since_ms);
+  wire.set_commit(part.record_attempt != 0 ? "databases" : part.classic ? "classic" : "one-round");
+  for (const std::string& space : part.spaces) wire.add_spaces(space);
+  for (const txn::HeldPart::Keys& held : part.keys) {
+    v1::HeldPart::Keys& keys = *wire.add_keys();
+    keys.set_key(held.key);
+    keys.set_range_end(held.end);
+    keys.set_written(held.written);
+  }
+  return wire;
+}
+
+}  // namespace quorate::server::spaces

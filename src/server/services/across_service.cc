@@ -1,0 +1,245 @@
+#include "server/services/across_service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "coord/space/texts.h"
+#include "coord/txn/messages.h"
+#include "frontend/etcd/services.h"
+#include "frontend/etcd/transactions/across_calls.h"
+#include "monitor/metrics/exposition.h"
+#include "server/services/across_messages.h"
+#include "server/services/across_weights.h"
+#include "server/services/messages.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/txn/transactions.h"
+#include "txn/sql/names.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kAcrossPatienceNs = 7'000'000'000;  // then the caller had better ask another member
+constexpr std::uint64_t kWeighingNs = 1'000'000'000;
+constexpr std::uint64_t kUnreservedBytesMax = 16 << 10;
+
+// One call, until its answer.
+struct AcrossAsking {
+  coord::RequestContext context;
+  NamedGroup own;
+  bool bound = false;
+  std::string certificate;
+  std::uint64_t reserved = 0;
+  std::function<void(Result<std::string>)> answer;
+  std::vector<NamedGroup> spaces = {};  // that it names
+  std::size_t resolved = 0;
+  google::protobuf::RepeatedPtrField<v1::Part> parts = {};
+  txn::Transaction transaction = {};  // that is made of them
+};
+
+Result<txn::RecordName> RecordOf(const AcrossAsking& call, const std::string& id, std::uint32_t attempt) {
+  if (call.own.group != coord::kFleetGroup) {
+    return Status::FailedPrecondition("quorate: a transaction of databases and several spaces is begun in default");
+  }
+  if (!txn::MadeAtMs(id) || attempt > txn::kAttemptsMax) {
+    return Status::InvalidArgument("quorate: id and attempt are those that Begin has answered");
+  }
+  return txn::RecordName{id, std::max(attempt, 1u)};
+}
+
+}  // namespace
+
+class AcrossService::Impl {
+ public:
+  Impl(fleet::Fleet& fleet, coord::Spaces& spaces, fleet::Transactions& transactions,
+       const frontend::etcd::Options& ports)
+      : fleet_(fleet),
+        spaces_(spaces),
+        transactions_(transactions),
+        wiring_{fleet.site().first_group.backend(), fleet.site().node.executor, fleet.site().random, ports} {
+    Serve("Transactions/Run", &Impl::Run);
+    Serve("Transactions/Prepare", &Impl::Prepare);
+    Serve("Transactions/Finish", &Impl::Finish);
+    Serve("Transactions/ListHeld", &Impl::ListHeld);
+  }
+  const fleet::TransactionCounts& counts() const { return transactions_.counts(); }
+
+ private:
+  using Call = std::shared_ptr<AcrossAsking>;
+
+  template <class Request>
+  void Serve(const char* method, void (Impl::*answer)(Request&, const Call&)) {
+    const auto take = [this, answer](const coord::RequestContext& context, const std::string& encoded,
+                                     std::function<void(Result<std::string>)> done) {
+      const frontend::etcd::AcrossCall asked = frontend::etcd::ReadAcrossCall(encoded);
+      const coord::Space* row = fleet_.site().table().Find(asked.own);
+      if (row == nullptr && asked.own != coord::kFleetGroup) return done(coord::errors::SpaceDeleted());
+      Request request;
+      if (!request.ParseFromArray(asked.message.data(), static_cast<int>(asked.message.size()))) {
+        return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
+      }
+      NamedGroup own{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, asked.own};
+      (this->*answer)(request, std::make_shared<AcrossAsking>(AcrossAsking{context, std::move(own), asked.bound,
+                                                                           std::string(asked.certificate),
+                                                                           asked.reserved, std::move(done)}));
+    };
+    fleet_.site().first_group.backend().ServeCalls(method, take);
+  }
+
+  void Run(v1::RunRequest& request, const Call& call) {
+    call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
+    call->transaction.default_last =
+        fleet_.site().first_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
+    call->parts.Swap(request.mutable_parts());
+    TakeParts(call, [this, call] { transactions_.Run(std::move(call->transaction), Telling(call)); });
+  }
+
+  void Prepare(v1::PrepareRequest& request, const Call& call) {
+    const Result<txn::RecordName> record = RecordOf(*call, request.id(), request.attempt());
+    if (!record.ok()) return call->answer(record.status());
+    call->transaction.deadline_ns = DeadlineOf(*call);
+    call->parts.Swap(request.mutable_parts());
+    TakeParts(call,
+              [this, call, record] { transactions_.Prepare(*record, std::move(call->transaction), Telling(call)); });
+  }
+
+  void Finish(v1::FinishRequest& request, const Call& call) {
+    const Result<txn::RecordName> record = RecordOf(*call, request.id(), request.attempt());
+    if (!record.ok()) return call->answer(record.status());
+    for (const std::string& name : request.spaces()) call->spaces.push_back({name, {}});
+    Resolve(call, [this, call, record] {
+      std::vector<GroupId> groups(call->spaces.size());
+      std::ranges::transform(call->spaces, groups.begin(), &NamedGroup::group);
+      transactions_.Finish(*record, std::move(groups), [call](const Result<txn::Outcome>& outcome) {
+        if (!outcome.ok()) return call->answer(outcome.status());
+        v1::FinishResponse response;
+        response.set_outcome(static_cast<v1::Outcome>(*outcome));
+        call->answer(response.SerializeAsString());
+      });
+    });
+  }
+
+  void ListHeld(v1::ListHeldRequest& /*request*/, const Call& call) {
+    const bool all = call->own.group == coord::kFleetGroup;
+    transactions_.List(all ? std::nullopt : std::optional(call->own.group), [this, call, all](txn::HeldParts held) {
+      const fleet::Nodes nodes = fleet_.keeper().nodes();
+      v1::ListHeldResponse response;
+      for (txn::HeldPart& part : held.parts) {
+        if (!all) part.spaces = {part.space};
+        v1::HeldPart& shown = *response.add_parts() = HeldPartOf(part);
+        shown.set_asked(NameOfNode(nodes, part.asked));
+      }
+      for (const std::string& space : held.unheard) response.add_unheard(space);
+      call->answer(response.SerializeAsString());
+    });
+  }
+
+  // Gives each of the call's spaces its group, or fails the call.
+  void Resolve(const Call& call, std::function<void()> then) {
+    if (call->spaces.empty() || call->spaces.size() > txn::kPartsMax) {
+      return call->answer(
+          Status::InvalidArgument("quorate: 1 to " + std::to_string(txn::kPartsMax) + " spaces take part"));
+    }
+    if (call->resolved == call->spaces.size()) return then();
+    NamedGroup& space = call->spaces[call->resolved++];
+    if (space.name.empty() || space.name == call->own.name) {
+      space = call->own;
+      return Resolve(call, std::move(then));
+    }
+    if (call->bound) {
+      return call->answer(Status(StatusCode::kPermissionDenied,
+                                 "quorate: a call in the space " + call->own.name + " reaches no other"));
+    }
+    spaces_.Resolve(space.name, [this, call, &space, then = std::move(then)](const Result<GroupId>& group) mutable {
+      if (!group.ok()) return call->answer(group.status());
+      space.group = *group;
+      Resolve(call, std::move(then));
+    });
+  }
+
+  void TakeParts(const Call& call, std::function<void()> then) {
+    for (const v1::Part& part : call->parts) call->spaces.push_back({part.space(), {}});
+    Resolve(call, [this, call, then = std::move(then)]() mutable {
+      std::vector<txn::Part>& parts = call->transaction.parts;
+      parts.reserve(call->spaces.size());
+      for (v1::Part& wire : call->parts) {
+        Result<txn::Part> part = TakePart(wire, call->spaces[parts.size()], wiring_.options.max_txn_operations);
+        if (!part.ok()) return call->answer(part.status());
+        part->who = WhoAsks(*call, *part, wire.token());
+        parts.push_back(*std::move(part));
+      }
+      transactions_.Precheck(call->transaction, [this, call, then = std::move(then)](const Status& allowed) mutable {
+        allowed.ok() ? WhenAnswerFits(call, std::move(then)) : call->answer(allowed);
+      });
+    });
+  }
+
+  void WhenAnswerFits(const Call& call, std::function<void()> then) {
+    txn::Transaction& transaction = call->transaction;
+    transaction.reads_bytes = call->reserved;
+    if (call->reserved != 0) return then();
+    WeighReads(
+        spaces_, transaction.parts, std::min(transaction.deadline_ns, fleet_.site().now_ns() + kWeighingNs),
+        [call, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
+          if (alive.expired()) return;
+          if (!bytes.ok()) return call->answer(bytes.status());
+          *bytes > kUnreservedBytesMax ? call->answer(frontend::etcd::WantRoom(*bytes)) : then();
+        });
+  }
+
+  coord::Credential WhoAsks(const AcrossAsking& call, const txn::Part& part, const std::string& token) {
+    if (!token.empty()) {
+      const auto [who, signed_in] = tokens_->ShowAnywhere(token);
+      return !signed_in || signed_in == part.group ? who : coord::BadToken();
+    }
+    if (part.group == call.own.group) return call.context.who;
+    std::string user = frontend::etcd::UserOfCertificate(call.certificate, part.space);
+    return user.empty() ? coord::Credential() : coord::ShownUser{std::move(user)};
+  }
+
+  std::uint64_t DeadlineOf(const AcrossAsking& call) const {
+    const std::uint64_t latest = fleet_.site().node.clock.MonotonicNs() + kAcrossPatienceNs;
+    return call.context.deadline_ns == 0 ? latest : std::min(call.context.deadline_ns, latest);
+  }
+
+  fleet::Transactions::Answered Telling(const Call& call) {
+    return [call,
+            bytes_max = fleet_.site().first_group.machine().answer_bytes_max()](Result<txn::TransactionAnswer> told) {
+      if (!told.ok()) return call->answer(told.status());
+      call->answer(EncodeRunAnswer(*std::move(told), call->spaces, bytes_max));
+    };
+  }
+
+  fleet::Fleet& fleet_;
+  coord::Spaces& spaces_;
+  fleet::Transactions& transactions_;
+  const frontend::etcd::Wiring wiring_;
+  const std::unique_ptr<frontend::etcd::TokenProvider> tokens_ = frontend::etcd::MakeTokens(wiring_);
+  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+};
+
+AcrossService::AcrossService(fleet::Fleet& fleet, coord::Spaces& spaces, fleet::Transactions& transactions,
+                             const frontend::etcd::Options& ports)
+    : impl_(std::make_unique<Impl>(fleet, spaces, transactions, ports)) {}
+
+AcrossService::~AcrossService() = default;
+
+void AcrossService::AddMetrics(Exposition* out) const {
+  const fleet::TransactionCounts& counts = impl_->counts();
+  out->Counters("quorate_transactions_across_total", "transactions across spaces that this member was asked for",
+                "answer",
+                {{"committed", counts.committed},
+                 {"read_only", counts.read_only},
+                 {"repeated", counts.repeated},
+                 {"refused", counts.refused},
+                 {"unknown", counts.unknown}});
+  out->Counter("quorate_transactions_retries_total", "further attempts at them, mostly after conflicts",
+               static_cast<double>(counts.retries));
+  out->Counter("quorate_transactions_resolved_total", "parts that this member has ended for another",
+               static_cast<double>(counts.resolved));
+  out->Gauge("quorate_transactions_held", "parts that hold keys in the spaces that this member leads",
+             static_cast<double>(counts.held));
+  out->Gauge("quorate_transactions_oldest_held_seconds", "for how long the oldest of them has",
+             static_cast<double>(counts.oldest_held_ms) / 1e3);
+}
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,90 @@
+#include "server/services/across_weights.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "coord/errors.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kVoteBytesMax = 32 << 20;  // both branches
+constexpr std::size_t kUncheckedScansMax = 4;      // No space refuses so few ranges.
+
+// All that a part answers with, as whole records: of keys alone a space tells no size. Ranges that the part only visits
+// are added as counts, which weigh nothing.
+struct AnsweredRanges {
+  void AddScan(const std::string& key, const std::string& end) {
+    if (!end.empty()) all.success.emplace_back(coord::RangeRequest{.key = key, .end = end, .count_only = true});
+  }
+  void Add(const coord::RangeRequest& range) {
+    if (range.count_only) return AddScan(range.key, range.end);
+    ++answered;
+    coord::RangeRequest whole = range;
+    whole.keys_only = false;
+    all.success.emplace_back(std::move(whole));
+  }
+  void Add(const coord::PutRequest& put) {
+    written += put.key.size() + put.value.size();
+    if (put.prev_kv) Add(coord::RangeRequest{put.key, {}});
+  }
+  void Add(const coord::DeleteRangeRequest& erase) {
+    erase.prev_kv ? Add(coord::RangeRequest{erase.key, erase.end}) : AddScan(erase.key, erase.end);
+  }
+  void Add(const std::shared_ptr<const coord::TxnRequest>& nested) {
+    if (nested != nullptr) Add(*nested);
+  }
+  void Add(const coord::TxnRequest& txn) {
+    for (const coord::Compare& compare : txn.compares) AddScan(compare.key, compare.end);
+    for (const auto* branch : {&txn.success, &txn.failure}) {
+      for (const coord::RequestOp& op : *branch) std::visit([this](const auto& one) { Add(one); }, op);
+    }
+  }
+
+  coord::TxnRequest all = {};
+  std::size_t answered = 0;
+  std::uint64_t written = 0;  // each range may find that, too
+};
+
+std::uint64_t StoredBytesIn(const Result<coord::Answer>& told) {
+  if (told.ok()) return std::get<std::uint64_t>(told->body);
+  return coord::ReasonOf(told.status()) == coord::Reason::kReadsTooMuch ? kVoteBytesMax : 0;
+}
+
+struct Weighing {
+  void Add(std::uint64_t more) {
+    bytes += std::min(more, kVoteBytesMax);
+    if (--awaited == 0) refusal.ok() ? done(bytes) : done(refusal);
+  }
+
+  std::function<void(Result<std::uint64_t>)> done;
+  std::size_t awaited = 1;  // the loop over the parts
+  std::uint64_t bytes = 0;
+  Status refusal = {};
+};
+
+}  // namespace
+
+void WeighReads(coord::Spaces& spaces, const std::vector<txn::Part>& parts, std::uint64_t deadline_ns,
+                std::function<void(Result<std::uint64_t>)> done) {
+  const auto weighing = std::make_shared<Weighing>(Weighing{std::move(done)});
+  for (const txn::Part& part : parts) {
+    AnsweredRanges ranges;
+    ranges.Add(part.request);
+    for (const coord::Unchanged& range : part.unchanged) ranges.AddScan(range.key, range.end);
+    if (ranges.answered == 0 && ranges.all.success.size() <= kUncheckedScansMax) continue;
+    ++weighing->awaited;
+    const std::uint64_t own = ranges.written * ranges.answered;
+    const std::shared_ptr<coord::Backend> space = spaces.Find(part.group);
+    space->Read({deadline_ns, coord::ServerIdentity()},
+                coord::SizeQuery{std::make_shared<const coord::CommandBody>(std::move(ranges.all))},
+                [space, weighing, own](const Result<coord::Answer>& told) {
+                  if (coord::ReasonOf(told.status()) == coord::Reason::kTooManyOps) weighing->refusal = told.status();
+                  weighing->Add(own + StoredBytesIn(told));
+                });
+  }
+  weighing->Add(0);
+}
+
+}  // namespace quorate::server::spaces

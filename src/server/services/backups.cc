@@ -1,0 +1,298 @@
+#include "server/services/backups.h"
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/services/deleted_spaces.h"
+#include "server/services/messages.h"
+#include "server/services/pins.h"
+#include "server/services/relay.h"
+#include "spaces/manager/nursery.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+// Longer than the default limit of a transaction with databases, so a backup outlasts one whose program has died.
+constexpr std::uint64_t kOldHoldsWaitNs = 35'000'000'000;
+// The first gate lapses soon, so that a failed pin or the death of this node stops transactions only briefly.
+constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
+constexpr std::uint64_t kNsPerMs = 1'000'000;
+constexpr std::uint64_t kPinOfOne = 1, kPinOfAll = 2;  // the lowest two bits of a pin
+constexpr std::uint64_t kKeepEveryNs = 5'000'000'000;
+
+Status MalformedCall() {
+  return Status::InvalidArgument("quorate: the request is malformed");
+}
+
+// To be called `count` times; then `done` is told the first failure.
+fleet::Done AfterAll(std::size_t count, fleet::Done done) {
+  return [state = std::make_shared<std::pair<std::size_t, Status>>(count, Status()),
+          done = std::move(done)](const Status& status) {
+    if (state->second.ok()) state->second = status;
+    if (--state->first == 0) done(state->second);
+  };
+}
+
+fleet::Done ThenAnswer(BackupRelay::Answer answer) {
+  return [answer = std::move(answer)](const Status& status) { status.ok() ? answer(std::string()) : answer(status); };
+}
+
+// Of the copies that vote, the one on this node, else the leader's.
+ReplicaId BestSource(const coord::Space& space, ReplicaId self, const fleet::Reports& reports) {
+  const auto found = reports.find(space.group);
+  if (found == reports.end() || found->second.empty()) return {};
+  return std::ranges::max(found->second, {},
+                          [&](const fleet::CopyReport& one) {
+                            return std::tuple(one.votes, std::ranges::binary_search(space.wanted, one.copy),
+                                              coord::SeatOf(one.copy) == coord::SeatOf(self), one.leads);
+                          })
+      .copy;
+}
+
+class FleetBackups final : public Backups {
+ public:
+  FleetBackups(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions)
+      : fleet_(fleet), site_(fleet.site()), spaces_(spaces), transactions_(transactions) {
+    Serve("Backups/Pin", &FleetBackups::Pin);
+    Serve("Backups/Deleted", &FleetBackups::Deleted);
+    Serve("Backups/Read", &FleetBackups::Read);
+    Serve("Backups/Plant", &FleetBackups::Plant);
+  }
+
+  void KeepLast(fleet::Copy& copy, fleet::Done done) override { deleted_.Keep(copy, std::move(done)); }
+  void OnAllSaved(std::function<void()> tell) override { all_saved_ = std::move(tell); }
+  void Tick() override {
+    relay_.Tick();
+    pins_.Tick();
+    deleted_.Tick();
+    nursery_.Tick();
+    std::erase_if(kept_ns_, [this](const auto& kept) { return kept.second + kKeepEveryNs <= site_.now_ns(); });
+  }
+
+ private:
+  using Answer = BackupRelay::Answer;
+  using Word = BackupRelay::Word;
+  using Context = coord::RequestContext;
+
+  template <class Request>
+  void Serve(const char* method, void (FleetBackups::*answer)(const Context&, const Request&, const Answer&)) {
+    site_.first_group.backend().ServeCalls(
+        method, [this, answer](const Context& context, const std::string& encoded, const Answer& done) {
+          Request request;
+          request.ParseFromString(encoded) ? (this->*answer)(context, request, done) : done(MalformedCall());
+        });
+  }
+
+  // ---- the node that is asked
+
+  void Pin(const Context& context, const v1::PinRequest& request, const Answer& answer) {
+    // The wait ends before the call's deadline, so that the client learns which transaction blocks the backup.
+    const std::uint64_t now_ns = site_.now_ns();
+    const std::uint64_t left_ns =
+        context.deadline_ns == 0 ? UINT64_MAX : std::max(context.deadline_ns, now_ns) - now_ns;
+    const std::uint64_t wait_until_ns = now_ns + std::min(kOldHoldsWaitNs, left_ns / 4 * 3);
+    const auto choose = [this, request, wait_until_ns, answer](const fleet::Reports& reports) {
+      const Result<v1::BackupParts> parts = Choose(request, reports);
+      if (!parts.ok()) return answer(parts.status());
+      PinTogether(*parts, wait_until_ns, kFirstGateMs + kGateMsPerSpace * parts->parts_size(),
+                  [this, answer, all = *parts](const Status& status) {
+                    if (status.ok()) return answer(all.SerializeAsString());
+                    TellAll(Word::kUnpin, all.parts(0));
+                    answer(status);
+                  });
+    };
+    site_.first_group.backend().ReadBarrier({}, [this, answer, choose](const Status& passed) {
+      if (!passed.ok()) return answer(passed);
+      site_.table().all().empty() ? choose({}) : fleet_.census().Take({}, choose);
+    });
+  }
+
+  Result<v1::BackupParts> Choose(const v1::PinRequest& request, const fleet::Reports& reports) const {
+    const fleet::Nodes nodes = fleet_.keeper().nodes();
+    const std::uint64_t pin = (site_.random.Next() << 2) | (request.name().empty() ? kPinOfAll : kPinOfOne);
+    v1::BackupParts parts;
+    const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
+      v1::BackupPart& part = *parts.add_parts();
+      part.set_name(std::string(name));
+      part.set_space_id(group.value);
+      part.set_node_id(site_.NodeOf(source).value);
+      part.set_node(NameOfNode(nodes, source));
+      part.set_pin(pin);
+      part.set_with_log(!request.survivor().empty());
+    };
+    if (!request.survivor().empty()) {
+      const Result<coord::Space> row = fleet_.admin().Row(request.name());
+      const Result<fleet::NodeFacts> node = fleet::NodeNamed(nodes, request.survivor());
+      if (!row.ok() || !node.ok()) return row.ok() ? node.status() : row.status();
+      add(row->name, row->group, node->id);
+      return parts;
+    }
+    const bool all = request.name().empty();
+    if (all || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kFleetGroup, site_.self);
+    const std::set<std::string_view> ignored(request.ignore().begin(), request.ignore().end());
+    for (const auto& [group, row] : site_.table().all()) {
+      const bool wanted = all ? !ignored.contains(row.name) : row.name == request.name();
+      if (!wanted || row.phase != coord::Space::Phase::kServing) continue;
+      if (!fleet::MajorityIsHeard(row.voters, nodes)) {
+        return Status::FailedPrecondition("quorate: most copies of space " + row.name + " cannot be reached" +
+                                          (all ? ": --ignore saves the others" : ""));
+      }
+      const ReplicaId source = BestSource(row, site_.self, reports);
+      if (!source) return Status(StatusCode::kAborted, "quorate: no copy of space " + row.name + " answers");
+      add(row.name, group, source);
+    }
+    if (parts.parts().empty()) {
+      RETURN_IF_ERROR(fleet_.admin().Row(request.name()).status());
+      return Status::FailedPrecondition("quorate: space " + request.name() + " is being restored or deleted");
+    }
+    std::uint64_t behind = parts.parts_size();
+    for (v1::BackupPart& part : *parts.mutable_parts()) part.set_parts_behind(--behind);
+    return parts;
+  }
+
+  // Also one space alone: a transaction that was answered may not have written there yet.
+  void PinTogether(const v1::BackupParts& parts, std::uint64_t wait_until_ns, std::uint64_t closed_ms,
+                   const fleet::Done& done) {
+    if (parts.parts(0).with_log()) return PinEach(parts, done);
+    std::vector<GroupId> groups;
+    for (const v1::BackupPart& part : parts.parts()) groups.emplace_back(part.space_id());
+    const auto after_pins = [=, this](const Status& opened) {
+      const bool lapsed = opened.code() == StatusCode::kAborted;
+      if (!lapsed || closed_ms >= kLongGateMs) return done(opened);
+      // This cluster needs more time to pin its spaces.
+      PinTogether(parts, std::max(wait_until_ns, site_.now_ns() + closed_ms * kNsPerMs),
+                  std::min(3 * closed_ms, kLongGateMs), done);
+    };
+    const std::uint64_t wait_ms = (std::max(wait_until_ns, site_.now_ns()) - site_.now_ns()) / kNsPerMs;
+    transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<fleet::Gate>& gate) {
+      if (!gate.ok()) return done(gate.status());
+      PinEach(parts, [=, this](const Status& pinned) {
+        transactions_.OpenGate(*gate, [=](const Status& opened) { pinned.ok() ? after_pins(opened) : done(pinned); });
+      });
+    });
+  }
+
+  void PinEach(const v1::BackupParts& parts, fleet::Done done) {
+    const fleet::Done one = AfterAll(parts.parts_size(), std::move(done));
+    for (const v1::BackupPart& part : parts.parts()) {
+      relay_.Ask(ReplicaId(part.node_id()), Word::kPin, About(part),
+                 [one](const Result<std::string>& pinned) { one(pinned.status()); });
+    }
+  }
+
+  static std::string About(const v1::BackupPart& part) {
+    v1::ReadPartRequest request;
+    *request.mutable_part() = part;
+    return request.SerializeAsString();
+  }
+
+  // Builds without spaces are sent nothing.
+  fleet::Nodes Listening() const {
+    fleet::Nodes nodes = fleet_.keeper().nodes();
+    const bool others = site_.first_group.machine().feature_level() >= coord::kSpacesLevel;
+    std::erase_if(nodes,
+                  [&](const fleet::NodeFacts& node) { return !node.heard || (!others && node.id != site_.self); });
+    return nodes;
+  }
+
+  void TellAll(Word word, const v1::BackupPart& part) {
+    for (const fleet::NodeFacts& node : Listening())
+      relay_.Ask(node.id, word, About(part), [](const Result<std::string>&) {});
+  }
+
+  void Read(const Context&, const v1::ReadPartRequest& request, const Answer& answer) {
+    const v1::BackupPart& part = request.part();
+    if (part.pin() != 0 && kept_ns_.emplace(part.pin(), site_.now_ns()).second) TellAll(Word::kKeep, part);
+    const bool last_of_all = (part.pin() & kPinOfAll) != 0 && part.parts_behind() == 0;
+    const auto pass_on = [this, last_of_all, answer](Result<std::string> read) {
+      v1::PartPiece piece;
+      if (last_of_all && read.ok() && piece.ParseFromString(*read) && piece.last()) all_saved_();
+      answer(std::move(read));
+    };
+    relay_.Ask(ReplicaId(part.node_id()), Word::kRead, request.SerializeAsString(), pass_on);
+  }
+
+  void Deleted(const Context&, const v1::DeletedRequest&, const Answer& answer) {
+    const fleet::Nodes nodes = Listening();
+    const auto all = std::make_shared<v1::BackupParts>();
+    const fleet::Done one =
+        AfterAll(nodes.size() + 1, [all, answer](const Status&) { answer(all->SerializeAsString()); });
+    for (const fleet::NodeFacts& node : nodes) {
+      relay_.Ask(node.id, Word::kDeleted, {}, [all, one, node](const Result<std::string>& told) {
+        v1::BackupParts there;
+        if (!told.ok() || !there.ParseFromString(*told)) return one({});
+        for (v1::BackupPart& part : *there.mutable_parts()) {
+          part.set_node_id(node.id.value);
+          part.set_node(node.name);
+        }
+        all->MergeFrom(there);
+        one({});
+      });
+    }
+    one({});
+  }
+
+  void Plant(const Context&, const v1::PlantRequest& request, const Answer& answer) {
+    if (request.space_id() != 0) return nursery_.Add(GroupId(request.space_id()), request.data(), ThenAnswer(answer));
+    Result<coord::Space> space = spaces_.NewSpace(request.settings());
+    if (!space.ok()) return answer(space.status());
+    nursery_.Begin(*std::move(space), request.replace(), [answer](const Result<GroupId>& group) {
+      if (!group.ok()) return answer(group.status());
+      v1::PlantResponse response;
+      response.set_space_id(group->value);
+      answer(response.SerializeAsString());
+    });
+  }
+
+  // ---- the node that has it
+
+  void OnAsked(Word word, const std::string& encoded, const Answer& answer) {
+    v1::ReadPartRequest request;
+    if (!request.ParseFromString(encoded)) return answer(MalformedCall());
+    const auto give = [answer](const Result<PartStream::Piece>& piece) {
+      if (!piece.ok()) return answer(piece.status());
+      v1::PartPiece message;
+      message.set_data(piece->bytes.ToString());
+      message.set_last(piece->last);
+      answer(message.SerializeAsString());
+    };
+    const std::uint64_t pin = request.part().pin();
+    switch (word) {
+      case Word::kPin:
+        return pins_.Pin(request.part(), ThenAnswer(answer));
+      case Word::kRead:
+        return pin != 0 ? pins_.Read(request, give) : give(deleted_.Read(request));
+      case Word::kDeleted:
+        return answer(deleted_.List().SerializeAsString());
+      case Word::kKeep:
+      case Word::kUnpin:
+        word == Word::kKeep ? pins_.Keep(pin) : pins_.Unpin(pin);
+        return answer(std::string());
+      case Word::kAnswer:
+        break;
+    }
+    answer(MalformedCall());
+  }
+
+  fleet::Fleet& fleet_;
+  fleet::Site& site_;
+  const Service& spaces_;
+  fleet::Transactions& transactions_;
+  std::function<void()> all_saved_ = [] {};
+  Pins pins_{fleet_};
+  DeletedSpaces deleted_{fleet_};
+  fleet::Nursery nursery_{fleet_};
+  BackupRelay relay_{site_, std::bind_front(&FleetBackups::OnAsked, this)};
+  std::map<std::uint64_t, std::uint64_t> kept_ns_;  // when all nodes were told that a backup goes on
+};
+
+}  // namespace
+
+std::unique_ptr<Backups> Backups::Make(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions) {
+  return std::make_unique<FleetBackups>(fleet, spaces, transactions);
+}
+
+}  // namespace quorate::server::spaces

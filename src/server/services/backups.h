@@ -1,0 +1,25 @@
+// Backups: quorate.v1.Backups, over the fleet. The frontend has judged who asks.
+//
+// Owned by FleetNode. Thread rule: the home thread. It is destroyed before all that it was given.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "server/services/service.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/txn/transactions.h"
+
+namespace quorate::server::spaces {
+
+class Backups {
+ public:
+  static std::unique_ptr<Backups> Make(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions);
+  virtual ~Backups() = default;
+
+  virtual void KeepLast(fleet::Copy& copy, fleet::Done done) = 0;  // FleetOptions::keep_last
+  virtual void Tick() = 0;                                         // with the fleet's
+  virtual void OnAllSaved(std::function<void()> tell) = 0;         // a client has read such a file to its end
+};
+
+}  // namespace quorate::server::spaces

@@ -1,0 +1,107 @@
+#include "server/services/integrity.h"
+
+#include <memory>
+#include <utility>
+
+#include "base/log.h"
+#include "base/version.h"
+#include "monitor/health/finding.h"
+#include "server/services/messages.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::size_t kDivergencesReported = 5;
+constexpr std::size_t kVerifiedAtOnceBytes = 1 << 20;
+
+// The source checks its rows against the state hash. If they do not match, its engine reports a damaged keyspace.
+void VerifyRows(const std::shared_ptr<replica::SnapshotSource>& source, std::uint8_t table, std::string key) {
+  source->Read(table, std::move(key), kVerifiedAtOnceBytes, [source](Result<std::vector<replica::SnapshotRow>> rows) {
+    if (rows.ok() && !rows->empty()) VerifyRows(source, rows->back().table, std::move(rows->back().key));
+  });
+}
+
+}  // namespace
+
+IntegrityGuard::IntegrityGuard(fleet::Fleet& fleet, std::function<void(const Status&)> restart)
+    : fleet_(fleet),
+      restart_(std::move(restart)),
+      auditor_(site_, fleet_.copies(), VersionAndCommit(), std::bind_front(&IntegrityGuard::OnOutvoted, this)) {}
+
+void IntegrityGuard::RestoreQuarantines() {
+  const auto restore = [this](GroupId group) {
+    if (std::optional<std::string> why = keyspace_.WhyDiverged(group, ReplicaOf(group))) {
+      Quarantine(group, *std::move(why));
+      VerifyReplica(group);
+    }
+  };
+  restore(coord::kFleetGroup);
+  for (const auto& [group, copy] : fleet_.copies().all()) restore(group);
+}
+
+void IntegrityGuard::OnOutvoted(GroupId group, const fleet::HashComparison& comparison) {
+  if (IsQuarantined(group)) return;
+  const std::string why = Describe(comparison);
+  const Status marked = keyspace_.MarkDiverged(group, ReplicaOf(group), why);
+  Quarantine(group, why);
+  if (group == coord::kFleetGroup) return restart_(marked);
+  if (!marked.ok()) LogError("the quarantine will not outlast a restart: " + marked.message());
+  VerifyReplica(group);
+}
+
+// A start does not read large values, so only a full scan shows whether the replica fails its own checksums.
+void IntegrityGuard::VerifyReplica(GroupId group) {
+  auto& host = group == coord::kFleetGroup ? site_.first_group : fleet_.copies().Find(group)->host();
+  VerifyRows(host.machine().OpenSnapshot(), 0, {});
+}
+
+void IntegrityGuard::Quarantine(GroupId group, std::string why) {
+  LogError("the replica of space " + SpaceName(group) + " is quarantined and serves no client: " + why +
+           ". Run quorate doctor for the next steps");
+  reasons_[group] = std::move(why);
+  if (group == coord::kFleetGroup) return site_.first_group.group().Quarantine();
+  fleet_.copies().Withdraw(group, fleet::Copy::Withdrawal::kDiverged);
+}
+
+bool IntegrityGuard::IsQuarantined(GroupId group) const {
+  if (group == coord::kFleetGroup) return site_.first_group.group().quarantined();
+  const fleet::Copy* copy = fleet_.copies().Find(group);
+  return copy != nullptr && copy->withdrawal() == fleet::Copy::Withdrawal::kDiverged;
+}
+
+ReplicaId IntegrityGuard::ReplicaOf(GroupId group) const {
+  return group == coord::kFleetGroup ? site_.self : fleet_.copies().Find(group)->spec().self;
+}
+
+std::string IntegrityGuard::SpaceName(GroupId group) const {
+  return group == coord::kFleetGroup ? std::string(coord::kDefaultSpace) : fleet_.copies().Find(group)->spec().name;
+}
+
+std::string IntegrityGuard::Describe(const fleet::HashComparison& comparison) const {
+  const fleet::Nodes nodes = fleet_.keeper().nodes();
+  std::vector<std::string> names;
+  names.reserve(comparison.different.size());
+  for (const ReplicaId node : comparison.different) names.push_back(NameOfNode(nodes, node));
+  std::ranges::sort(names);
+  return health::Say("its state at entry ", comparison.differs.value, " differs from that of ",
+                     health::SayNames(names));
+}
+
+health::Integrity IntegrityGuard::Report() const {
+  health::Integrity report;
+  report.agreed_index = static_cast<std::int64_t>(auditor_.system_group_agreed().value);
+  for (const auto& [group, why] : reasons_) {
+    if (!IsQuarantined(group)) continue;
+    ++report.quarantined;
+    if (report.examples.size() < kDivergencesReported) report.examples.push_back({SpaceName(group), true, why});
+  }
+  for (const auto& [group, comparison] : auditor_.differing()) {
+    if (IsQuarantined(group)) continue;
+    ++report.differing;
+    if (report.examples.size() == kDivergencesReported) continue;
+    report.examples.push_back({SpaceName(group), false, Describe(comparison)});
+  }
+  return report;
+}
+
+}  // namespace quorate::server::spaces

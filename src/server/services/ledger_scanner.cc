@@ -1,0 +1,57 @@
+#include "server/services/ledger_scanner.h"
+
+#include <utility>
+
+#include "monitor/metrics/recovery_report.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kScanIntervalNs = 1'000'000'000;
+constexpr std::size_t kReplicasPerScan = 16;
+constexpr std::size_t kProblemsReported = 10;
+
+}  // namespace
+
+void LedgerScanner::Tick() {
+  const std::uint64_t now_ns = fleet_.site().node.clock.MonotonicNs();
+  if (now_ns < next_scan_ns_) return;
+  next_scan_ns_ = now_ns + kScanIntervalNs;
+  const auto& replicas = fleet_.copies().all();
+  std::erase_if(problems_, [&](const auto& problem) { return !replicas.contains(problem.first); });
+  auto next = replicas.upper_bound(last_scanned_);
+  for (std::size_t count = 0; count < kReplicasPerScan && next != replicas.end(); ++count, ++next) {
+    last_scanned_ = next->first;
+    Scan(*next->second);
+  }
+  if (next == replicas.end()) last_scanned_ = {};
+}
+
+void LedgerScanner::Scan(fleet::Copy& replica) {
+  const auto record = [this, group = replica.spec().group, space = replica.spec().name](const std::string& database) {
+    problems_.erase(group);
+    if (database.empty()) return;
+    problems_[group] = database + ": the space " + space +
+                       " has transactions with it, but no recovery; run quorate dtx recover --space " + space;
+  };
+  // The replica may run on a worker thread, so the result is posted back.
+  const auto post = [&main = fleet_.site().node.executor, record, alive = std::weak_ptr(alive_)](std::string database) {
+    main.Post([record, alive, database = std::move(database)] {
+      if (!alive.expired()) record(database);
+    });
+  };
+  replica.Tell([post](host::GroupHost& host) {
+    if (!host.group().status().installing) FindDatabaseWithoutRecovery(host.machine(), post);
+  });
+}
+
+std::vector<std::string> LedgerScanner::Problems() const {
+  std::vector<std::string> lines;
+  for (const auto& [group, problem] : problems_) {
+    if (lines.size() == kProblemsReported) break;
+    lines.push_back(problem);
+  }
+  return lines;
+}
+
+}  // namespace quorate::server::spaces

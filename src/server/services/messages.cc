@@ -1,0 +1,171 @@
+#include "server/services/messages.h"
+
+#include <algorithm>
+
+#include "base/quantities.h"
+#include "env/posix/host_port.h"
+
+namespace quorate::server::spaces {
+namespace {
+
+using Wire = coord::SpacePort::Wire;
+
+Status TakePorts(Wire wire, const std::string& list, coord::Space& space) {
+  constexpr std::size_t kAddressMax = 260;
+  std::erase_if(space.ports, [wire](const coord::SpacePort& port) { return port.wire == wire; });
+  for (const std::string_view text : SplitList(list)) {
+    const bool anywhere = text.starts_with(':');
+    const Result<env::HostPort> address = env::ParseHostPort(std::string(anywhere ? "localhost" : "").append(text));
+    const bool printable = std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~' && c != '/'; });
+    if (!address.ok() || address->port == 0 || !printable || text.size() > kAddressMax) {
+      return Status::InvalidArgument("quorate: a port of a space is written :PORT or HOST:PORT");
+    }
+    space.ports.push_back({wire, anywhere ? "" : address->host, address->port});
+  }
+  return Status::Ok();
+}
+
+std::string PortsOf(Wire wire, const coord::Space& space) {
+  std::string list;
+  for (const coord::SpacePort& port : space.ports) {
+    if (port.wire != wire) continue;
+    list.append(list.empty() ? "" : ",")
+        .append(env::HostPort{port.host, static_cast<std::uint16_t>(port.port)}.ToString());
+  }
+  return list;
+}
+
+v1::SpaceRequest SettingsOf(const coord::Space& space) {
+  v1::SpaceRequest settings;
+  settings.set_name(space.name);
+  settings.set_protocol(std::string(consensus::ProtocolName(space.protocol)));
+  settings.set_copies(space.copies);
+  std::string& nodes = *settings.mutable_nodes();
+  for (const std::string& node : space.nodes) nodes.append(nodes.empty() ? "" : ",").append(node);
+  settings.set_across_zones(space.across_zones);
+  settings.set_quota_bytes(space.quota_bytes);
+  settings.set_listen(PortsOf(Wire::kEtcd, space));
+  settings.set_listen_zookeeper(PortsOf(Wire::kZooKeeper, space));
+  settings.set_listen_consul(PortsOf(Wire::kConsul, space));
+  settings.set_listen_dns(PortsOf(Wire::kDns, space));
+  return settings;
+}
+
+const fleet::CopyReport* ReportOfCopy(const fleet::Reports& reports, GroupId group, ReplicaId copy) {
+  const auto of_space = reports.find(group);
+  if (of_space == reports.end()) return nullptr;
+  const auto found = std::ranges::find(of_space->second, copy, &fleet::CopyReport::copy);
+  return found == of_space->second.end() ? nullptr : &*found;
+}
+
+const char* RoleOfCopy(const fleet::CopyReport* report, const fleet::NodeFacts* node, bool wanted, bool leads) {
+  if (leads) return "leader";
+  if (!wanted) return "leaving";
+  if (report == nullptr) return node != nullptr && node->heard ? "arriving" : "unreachable";
+  if (!report->trouble.empty()) return "broken";
+  return report->votes ? "follower" : "arriving";
+}
+
+// The keeper lets only so many move at once.
+bool WaitsToMove(coord::Space space, fleet::Nodes nodes) {
+  return fleet::Mend(space, nodes);
+}
+
+const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, bool led, std::size_t voting) {
+  if (space.phase == coord::Space::Phase::kPlanted) return "restoring";
+  if (space.phase != coord::Space::Phase::kServing) return "deleting";
+  if (!led) return "leaderless";
+  if (space.moving()) return "moving";
+  if (voting < space.copies) return "degraded";
+  return WaitsToMove(space, nodes) ? "moving" : "serving";
+}
+
+const char* StateOfNode(const fleet::NodeFacts& node) {
+  if (node.name.empty()) return "unstarted";
+  if (!node.heard) return node.dead ? "dead" : "unreachable";
+  return node.draining ? "draining" : "up";
+}
+
+}  // namespace
+
+Status TakeSettings(const v1::SpaceRequest& asked, coord::Space& space) {
+  if (asked.quota_bytes() < 0) return Status::InvalidArgument("quorate: a quota is not negative; 0 is none");
+  const std::vector<std::string_view> nodes = SplitList(asked.nodes());
+  if (asked.has_nodes()) space.nodes.assign(nodes.begin(), nodes.end());
+  if (asked.copies() != 0) space.copies = asked.copies();
+  if (asked.has_across_zones()) space.across_zones = asked.across_zones();
+  if (asked.has_quota_bytes()) space.quota_bytes = asked.quota_bytes();
+  if (asked.has_listen()) RETURN_IF_ERROR(TakePorts(Wire::kEtcd, asked.listen(), space));
+  if (asked.has_listen_zookeeper()) RETURN_IF_ERROR(TakePorts(Wire::kZooKeeper, asked.listen_zookeeper(), space));
+  if (asked.has_listen_consul()) RETURN_IF_ERROR(TakePorts(Wire::kConsul, asked.listen_consul(), space));
+  if (asked.has_listen_dns()) RETURN_IF_ERROR(TakePorts(Wire::kDns, asked.listen_dns(), space));
+  return Status::Ok();
+}
+
+std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_copy) {
+  const fleet::NodeFacts* node = fleet::FindNode(nodes, node_or_copy);
+  return node == nullptr ? "(removed)" : node->name;
+}
+
+v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports) {
+  v1::SpaceInfo info;
+  *info.mutable_settings() = SettingsOf(space);
+  info.set_id(space.group.value);
+  info.set_created_unix_ms(space.created_ms);
+  ReplicaId leader;
+  if (const fleet::CopyReport* foremost = fleet::Foremost(reports, space.group)) {
+    if (foremost->leads) leader = foremost->copy;
+    info.set_size_bytes(foremost->size_bytes);
+    info.set_revision(foremost->revision);
+    info.set_alarmed(foremost->alarmed);
+  }
+  if (leader) info.set_leader(NameOfNode(nodes, leader));
+  std::vector<ReplicaId> copies = space.placed();
+  std::ranges::sort(copies, {}, [&](ReplicaId copy) { return NameOfNode(nodes, copy); });
+  std::size_t voting = 0;
+  for (const ReplicaId id : copies) {
+    const fleet::CopyReport* report = ReportOfCopy(reports, space.group, id);
+    v1::SpaceInfo::Copy& copy = *info.add_copies();
+    copy.set_node(NameOfNode(nodes, id));
+    copy.set_role(
+        RoleOfCopy(report, fleet::FindNode(nodes, id), std::ranges::binary_search(space.wanted, id), id == leader));
+    if (report == nullptr) continue;
+    copy.set_asleep(report->asleep);
+    copy.set_applied(report->applied.value);
+    copy.set_trouble(report->trouble);
+    info.set_load(std::max(info.load(), report->load));
+    voting += report->votes ? 1 : 0;
+  }
+  info.set_state(StateOfSpace(space, nodes, bool(leader), voting));
+  return info;
+}
+
+v1::ListSpacesResponse ListOf(const coord::SpaceTable& table, const fleet::Nodes& nodes,
+                              const fleet::Reports& reports) {
+  v1::ListSpacesResponse list;
+  list.set_replace_after_ms(table.policy().replace_after_ms);
+  list.set_moves_at_once(table.policy().moves_at_once);
+  std::map<std::string_view, const coord::Space*> by_name;
+  for (const auto& [group, space] : table.all()) by_name[space.name] = &space;
+  for (const auto& [name, space] : by_name) *list.add_spaces() = InfoOf(*space, nodes, reports);
+  fleet::Nodes sorted = nodes;
+  std::ranges::sort(sorted, {}, &fleet::NodeFacts::name);
+  for (const fleet::NodeFacts& facts : sorted) {
+    v1::ListSpacesResponse::Node& node = *list.add_nodes();
+    node.set_name(facts.name);
+    node.set_zone(facts.zone);
+    node.set_state(StateOfNode(facts));
+    for (const auto& [group, space] : table.all()) {
+      const ReplicaId copy = coord::CopyOn(facts.id, space.placed());
+      if (copy) node.set_copies(node.copies() + 1);
+      const fleet::CopyReport* report = ReportOfCopy(reports, group, copy);
+      if (report == nullptr) continue;
+      node.set_leaders(node.leaders() + (report->leads ? 1 : 0));
+      node.set_size_bytes(node.size_bytes() + report->size_bytes);
+      node.set_load(node.load() + report->load);
+    }
+  }
+  return list;
+}
+
+}  // namespace quorate::server::spaces

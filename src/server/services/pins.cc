@@ -1,0 +1,96 @@
+#include "server/services/pins.h"
+
+#include <utility>
+
+namespace quorate::server::spaces {
+namespace {
+
+constexpr std::uint64_t kPinnedNs = 60'000'000'000;
+constexpr std::size_t kBackupsMax = 16;
+
+Status NotPinned() {
+  return {StatusCode::kAborted,
+          "quorate: its state is held no longer, since its copy moved or nobody read: begin again"};
+}
+
+}  // namespace
+
+std::shared_ptr<const void> Pins::KeepAtHome(GroupId group) const {
+  const fleet::Copy* copy = fleet_.copies().Find(group);
+  return copy == nullptr ? nullptr : copy->strand().Keep();
+}
+
+host::GroupHost* Pins::HostOf(GroupId group) const {
+  if (group == coord::kFleetGroup) return &fleet_.site().first_group;
+  const fleet::Copy* copy = fleet_.copies().Find(group);
+  return copy == nullptr ? nullptr : &copy->host();
+}
+
+void Pins::Pin(const v1::BackupPart& part, fleet::Done done) {
+  auto pin = [this, part, done = std::move(done), at_home = KeepAtHome(GroupId(part.space_id())),
+              alive = std::weak_ptr(alive_)](const Status& passed) {
+    if (alive.expired()) return;
+    const Status pinned = passed.ok() ? PinNow(part) : passed;
+    if (pinned.ok()) return done({});
+    done({StatusCode::kAborted, "quorate: space " + part.name() + " on " + part.node() + ": " + pinned.message()});
+  };
+  host::GroupHost* host = HostOf(GroupId(part.space_id()));
+  if (host == nullptr || part.with_log()) return pin({});
+  host->backend().ReadBarrier({}, std::move(pin));
+}
+
+Status Pins::PinNow(const v1::BackupPart& part) {
+  const GroupId group(part.space_id());
+  std::shared_ptr<const void> at_home = KeepAtHome(group);
+  host::GroupHost* host = HostOf(group);
+  const coord::Space* row = fleet_.site().table().Find(group);
+  const bool named = row != nullptr ? row->name == part.name() : group == coord::kFleetGroup;
+  if (host == nullptr || !named) return Status::NotFound("no copy of it runs there");
+  std::erase_if(backups_, [](const auto& backup) { return backup.second.parts.empty(); });
+  if (!backups_.contains(part.pin()) && backups_.size() >= kBackupsMax) {
+    return Status::ResourceExhausted(std::to_string(kBackupsMax) + " backups are under way");
+  }
+  Result<std::unique_ptr<PartStream>> stream =
+      PartStream::Open(*host, {row != nullptr ? std::optional(*row) : std::nullopt, part.parts_behind()},
+                       part.with_log() && row != nullptr ? &fleet_.site().node.log : nullptr);
+  if (!stream.ok()) return stream.status();
+  backups_[part.pin()].parts[group] = {std::move(at_home), *std::move(stream)};
+  Keep(part.pin());
+  return Status::Ok();
+}
+
+void Pins::Read(const v1::ReadPartRequest& request, PartStream::Given done) {
+  const GroupId group(request.part().space_id());
+  const auto backup = backups_.find(request.part().pin());
+  if (backup == backups_.end() || !backup->second.parts.contains(group)) return done(NotPinned());
+  Held& held = backup->second.parts.at(group);
+  if (held.reader || held.offset != request.offset()) return done(NotPinned());
+  held.reader = std::move(done);
+  held.stream->Next([this, &held, &parts = backup->second.parts, group](Result<PartStream::Piece> piece) {
+    const PartStream::Given reader = std::exchange(held.reader, nullptr);
+    if (piece.ok() && !piece->last) {
+      held.offset += piece->bytes.size();
+    } else {  // it must not go while it is calling
+      fleet_.site().node.executor.Post([read = std::make_shared<Held>(std::move(held))] {});
+      parts.erase(group);
+    }
+    reader(std::move(piece));
+  });
+}
+
+void Pins::Keep(std::uint64_t pin) {
+  if (backups_.contains(pin)) backups_.at(pin).until_ns = fleet_.site().now_ns() + kPinnedNs;
+}
+
+void Pins::OnCopyEnds(fleet::Copy& copy) {
+  for (auto& [pin, backup] : backups_) {
+    const auto held = backup.parts.extract(copy.spec().group);
+    if (held && held.mapped().reader) held.mapped().reader(NotPinned());
+  }
+}
+
+void Pins::Tick() {
+  std::erase_if(backups_, [this](const auto& backup) { return backup.second.until_ns <= fleet_.site().now_ns(); });
+}
+
+}  // namespace quorate::server::spaces

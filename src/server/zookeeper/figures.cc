@@ -1,0 +1,141 @@
+#include "server/zookeeper/figures.h"
+
+#include <sys/resource.h>
+
+#include <cstdlib>
+#include <numeric>
+
+#include "env/posix/sync_times.h"
+#include "monitor/metrics/exposition.h"
+#include "node/process/descriptors.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+using frontend::zookeeper::Spread;
+
+struct Figure {
+  std::string name;
+  std::string_view help;
+  std::string value;
+  std::string_view type = "gauge";
+};
+struct Summary {
+  std::string name;
+  std::string_view help;
+  Spread ns;
+  bool has_extremes = true;
+};
+
+class FigureList {
+ public:
+  void Gauge(const char* name, const char* help, std::uint64_t value) {
+    all.push_back({name, help, std::to_string(value)});
+  }
+  void Counter(const char* name, const char* help, std::uint64_t value) {
+    all.push_back({name, help, std::to_string(value), "counter"});
+  }
+  std::vector<Figure> all;
+};
+
+void AddTraffic(const Facts& facts, FigureList* out) {
+  const frontend::zookeeper::PortTraffic& traffic = facts.traffic();
+  const Facts::Load load = facts.CountLoad();
+  out->all.push_back({"avg_latency", "Of ZooKeeper's requests, in ms.", AverageMs(traffic.latency_ns)});
+  out->Gauge("max_latency", "Of the slowest, in ms.", WholeMs(traffic.latency_ns.max));
+  out->Gauge("min_latency", "Of the fastest, in ms.", WholeMs(traffic.latency_ns.min));
+  out->Gauge("packets_received", "Frames from ZooKeeper's clients.", traffic.received);
+  out->Gauge("packets_sent", "Frames to them.", traffic.sent);
+  out->Gauge("num_alive_connections", "Their open connections.", load.connections);
+  out->Gauge("outstanding_requests", "Their requests that wait for an answer.", load.outstanding);
+  out->Gauge("auth_failed_count", "Their authentications that failed.", traffic.auth_failures);
+  out->Gauge("last_client_response_size", "Bytes of the last answer.", traffic.answer_bytes.last);
+  out->Gauge("min_client_response_size", "Bytes of the smallest answer.", traffic.answer_bytes.min);
+  out->Gauge("max_client_response_size", "Bytes of the largest answer.", traffic.answer_bytes.max);
+  out->Counter("response_bytes", "Bytes of all answers.", traffic.answer_bytes.sum);
+  out->Counter("bytes_received_count", "Bytes from ZooKeeper's clients.", traffic.bytes_received);
+  out->Counter("connection_request_count", "Connections that they made.", traffic.connections);
+  out->Counter("connection_rejected", "Connections over a limit.", traffic.connections_refused);
+  out->Counter("connection_revalidate_count", "Sessions that were taken up again.", traffic.sessions_resumed);
+}
+
+void AddEnsemble(const Facts& facts, FigureList* out) {
+  out->Gauge("quorum_size", "Members that vote.", CountVoters(facts.roster().Now().lines));
+  if (facts.State() != "leader") return;
+  const Facts::Followers followers = facts.CountFollowers();
+  out->Gauge("learners", "Members that are linked to this leader.", followers.linked);
+  out->Gauge("synced_followers", "Voters among them that have caught up.", followers.voting);
+  out->Gauge("synced_non_voting_followers", "Those that are about to vote.", followers.not_yet_voting);
+  out->Gauge("synced_observers", "Observers that have caught up.", followers.observers.size());
+  out->Gauge("pending_syncs", "Syncs queued behind proposals: a sync waits where it was asked for.", 0);
+  out->Gauge("leader_uptime", "For how long this member has led, in ms.", WholeMs(facts.roster().LeadsForNs()));
+}
+
+std::vector<Figure> FiguresOf(const Facts& facts) {
+  FigureList out;
+  AddTraffic(facts, &out);
+  out.Gauge("uptime", "Of ZooKeeper's port, in ms.", facts.uptime_ms());
+  out.Gauge("znode_count", "Znodes, as ZooKeeper counts them.", facts.ZnodeCount());
+  out.Gauge("watch_count", "Watches of znodes here.", facts.watches().data.size() + facts.watches().children.size());
+  out.Gauge("ephemerals_count", "Ephemeral znodes.", facts.tree().ephemerals().size());
+  out.Gauge("approximate_data_size", "Bytes of all znodes.", facts.tree().bytes());
+  out.Gauge("global_sessions", "ZooKeeper's sessions in the cluster.", facts.tree().sessions().size());
+  out.Gauge("local_sessions", "Every session that can write is the cluster's.", 0);
+  rlimit limit{};
+  ::getrlimit(RLIMIT_NOFILE, &limit);
+  out.Gauge("open_file_descriptor_count", "Open file descriptors.", OpenFiles());
+  out.Gauge("max_file_descriptor_count", "How many there may be.", limit.rlim_cur);
+  if (!facts.roster().IsStandalone()) AddEnsemble(facts, &out);
+  return std::move(out.all);
+}
+
+std::vector<Summary> SummariesOf(const Facts& facts) {
+  const TimeHistogram times = env::ReadSyncTimes();
+  const Spread syncs{.count = std::accumulate(times.counts().begin(), times.counts().end(), std::uint64_t{0}),
+                     .sum = static_cast<std::uint64_t>(times.sum_seconds() * 1e9)};
+  return {{"readlatency", "Of ZooKeeper's reads, in ms.", facts.traffic().read_ns},
+          {"updatelatency", "Of ZooKeeper's writes, in ms.", facts.traffic().write_ns},
+          {"fsynctime", "Of the syncs of the log, in ms.", syncs, false}};
+}
+
+}  // namespace
+
+Fields MonitorTexts(const Facts& facts) {
+  const std::string state(facts.State());
+  Fields fields{{"version", facts.version()}, {"server_state", state}};
+  if (state == "standalone" || facts.read_only()) return fields;
+  const std::string doing = state == "leader" ? "leading" : state == "observer" ? "observing" : "following";
+  fields.emplace_back("peer_state", facts.cluster().leader ? doing + " - broadcast" : "looking");
+  return fields;
+}
+
+Fields MonitorNumbers(const Facts& facts) {
+  Fields fields;
+  for (const Figure& figure : FiguresOf(facts)) fields.emplace_back(figure.name, figure.value);
+  for (const Summary& summary : SummariesOf(facts)) {
+    fields.emplace_back("avg_" + summary.name, AverageMs(summary.ns));
+    if (summary.has_extremes) {
+      fields.emplace_back("min_" + summary.name, std::to_string(WholeMs(summary.ns.min)));
+      fields.emplace_back("max_" + summary.name, std::to_string(WholeMs(summary.ns.max)));
+    }
+    fields.emplace_back("cnt_" + summary.name, std::to_string(summary.ns.count));
+    fields.emplace_back("sum_" + summary.name, std::to_string(WholeMs(summary.ns.sum)));
+  }
+  return fields;
+}
+
+std::string PrometheusText(const Facts& facts) {
+  Exposition out;
+  for (const Figure& figure : FiguresOf(facts)) {
+    out.Head(figure.name, figure.help, figure.type);
+    out.Sample(figure.name, "", std::strtod(figure.value.c_str(), nullptr));
+  }
+  for (const Summary& summary : SummariesOf(facts)) {
+    out.Head(summary.name, summary.help, "summary");
+    out.Sample(summary.name + "_count", "", static_cast<double>(summary.ns.count));
+    out.Sample(summary.name + "_sum", "", static_cast<double>(summary.ns.sum) / 1e6);
+  }
+  return out.Take();
+}
+
+}  // namespace quorate::server::zookeeper

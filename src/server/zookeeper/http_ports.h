@@ -1,0 +1,30 @@
+// HttpPorts: the two ports on which a ZooKeeper speaks HTTP: AdminServer's, and that of its Prometheus provider. As
+// there, they ask nobody who they are; they show no znode's data.
+//
+// Owned by Port. Thread rule: the home reactor's thread.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "base/result.h"
+#include "server/zookeeper/facts.h"
+
+namespace quorate::server::zookeeper {
+
+class HttpPorts {
+ public:
+  HttpPorts(const Port::Surroundings& around, Facts& facts);
+  ~HttpPorts();
+
+  Status Open();  // those that the settings ask for; it may be tried again
+
+ private:
+  class One;
+
+  const Port::Surroundings& around_;
+  Facts& facts_;
+  std::vector<std::unique_ptr<One>> open_;
+};
+
+}  // namespace quorate::server::zookeeper

@@ -1,0 +1,178 @@
+#include "server/zookeeper/roster.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+#include <vector>
+
+#include "coord/znode/feed.h"
+#include "coord/znode/paths.h"
+#include "coord/znode/tree.h"
+#include "node/config/zookeeper/java_properties.h"
+#include "node/config/zookeeper/settings.h"
+#include "node/membership/join.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+constexpr std::uint64_t kRosterTickNs = 100'000'000;
+constexpr std::uint64_t kBetweenLooksNs = 500'000'000;
+constexpr std::uint64_t kReconfigGraceNs = 3'000'000'000;
+
+env::HostPort PeerAddressOf(const coord::MemberInfo& member) {
+  const std::vector<Member> addresses = AddressesOf({member});
+  return addresses.empty() ? env::HostPort() : addresses.front().peer;
+}
+
+}  // namespace
+
+std::optional<ServerId> Roster::Servers::IdOf(ReplicaId member) const {
+  for (const auto& [id, seated] : members) {
+    if (seated == member) return id;
+  }
+  return std::nullopt;
+}
+
+Roster::Roster(const Port::Surroundings& around)
+    : around_(around), settings_(around.config.zookeeper->ensemble), followed_ns_(around.clock.MonotonicNs()) {
+  timer_ = around_.executor.After(kRosterTickNs, [this] { Tick(); });
+}
+
+Roster::Servers Roster::Now(const ServerLines& preferred) const {
+  ServerLines known = preferred;
+  known.merge(Read().lines);
+  known.insert(settings_.servers.begin(), settings_.servers.end());
+  std::vector<coord::MemberInfo> members = around_.host.backend().members();
+  std::stable_sort(members.begin(), members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  Servers now;
+  const auto seat = [&](const coord::MemberInfo& member, ServerId id, ServerLine line) {
+    if (now.IdOf(member.id) || now.members.contains(id)) return;
+    env::HostPort peer = PeerAddressOf(member);
+    if (peer.port > settings_.peer_port_offset) peer.port -= static_cast<std::uint16_t>(settings_.peer_port_offset);
+    if (line.client.host == line.quorum.host && !IsAnyHost(line.client.host)) line.client.host = peer.host;
+    if (line.election_port == peer.port) line.election_port = 0;  // or Java's clients refuse the line
+    now.lines[id] = {peer, line.election_port, member.learner, line.client};
+    now.members[id] = member.id;
+  };
+  // A member is known by its address; else by its name; else it gets a free number, once it has started.
+  for (const ServerLines& lines : {preferred, Read().lines, settings_.servers}) {
+    for (const coord::MemberInfo& member : members) {
+      for (const auto& [id, line] : lines) {
+        if (settings_.PeerOf(line) == PeerAddressOf(member)) seat(member, id, line);
+      }
+    }
+  }
+  std::erase_if(members, [](const coord::MemberInfo& member) { return member.name.empty(); });
+  for (const coord::MemberInfo& member : members) {
+    const std::optional<ServerId> id = ParseServerId(member.name.substr(1));
+    if (id && MemberNameOf(*id) == member.name) seat(member, *id, known[*id]);
+  }
+  for (const coord::MemberInfo& member : members) {
+    for (ServerId id = 1; !now.IdOf(member.id); ++id) seat(member, id, {});
+  }
+  return now;
+}
+
+Roster::Published Roster::Read() const {
+  const std::optional<coord::Znode> node = around_.host.machine().znodes().tree().Find(coord::kConfigZnode);
+  if (!node) return {};
+  Properties given;
+  ParseJavaProperties(node->data, "", &given);
+  Published published{std::string(node->data.substr(0, node->data.rfind("version="))), TakeServerLines(given), 0,
+                      node->mzxid};
+  const std::string version = given.Take("version").value_or("");
+  std::from_chars(version.data(), version.data() + version.size(), published.version, 16);
+  return published;
+}
+
+ServerId Roster::OwnId() const {
+  if (settings_.myid) return *settings_.myid;
+  return IsStandalone() ? 0 : Now().IdOf(around_.config.self).value_or(0);
+}
+
+bool Roster::IsStandalone() const {
+  return settings_.standalone_enabled && around_.host.backend().members().size() == 1;
+}
+
+std::uint64_t Roster::LeadsForNs() const {
+  return around_.clock.MonotonicNs() - followed_ns_;
+}
+
+void Roster::Propose(coord::CommandBody body, std::function<void(const Result<coord::CommandOutcome>&)> done) {
+  coord::RequestContext context;
+  context.who = coord::ServerIdentity();
+  around_.host.backend().Propose(
+      context, {{}, std::move(body)},
+      [done = std::move(done), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
+        if (alive.expired()) return;
+        outcome.ok() && !outcome->status.ok() ? done(outcome->status) : done(outcome);
+      });
+}
+
+void Roster::Tick() {
+  timer_ = around_.executor.After(kRosterTickNs, [this] { Tick(); });
+  const std::uint64_t now_ns = around_.clock.MonotonicNs();
+  if (around_.backend.cluster().leader != around_.config.self) followed_ns_ = now_ns;
+  coord::Machine& machine = around_.host.machine();
+  if (now_ns < next_look_ns_ || !around_.host.present().now() || machine.feature_level() < coord::kZnodesLevel) return;
+  if (machine.znodes().tree().importing()) {
+    rewrite_ns_ = 0;  // the old ensemble's addresses are not to stand for long
+    return;
+  }
+  std::optional<coord::CommandBody> chore = FindChore();
+  next_look_ns_ = chore ? UINT64_MAX : now_ns + kBetweenLooksNs;
+  if (!chore) return;
+  Propose(*std::move(chore), [this](const Result<coord::CommandOutcome>& outcome) {
+    next_look_ns_ = outcome.ok() ? 0 : around_.clock.MonotonicNs() + kBetweenLooksNs;
+  });
+}
+
+std::optional<coord::CommandBody> Roster::FindChore() {
+  const std::uint64_t now_ns = around_.clock.MonotonicNs();
+  const bool leads = around_.backend.cluster().leader == around_.config.self;
+  Published published = Read();
+  const Servers now = Now();
+  ServerLines wanted = IsStandalone() ? ServerLines() : now.lines;
+  if (FormatServerLines(wanted) != published.text && leads && now_ns >= rewrite_ns_) {
+    CorrectOwnClient(now, &wanted);
+    return coord::SetZnodeConfig{FormatServerLines(wanted), published.mzxid};
+  }
+  if (std::optional<coord::AddMember> add = leads ? MissingObserver(now) : std::nullopt) return *std::move(add);
+  if (FormatServerLines(wanted) == published.text) rewrite_ns_ = now_ns + kReconfigGraceNs;
+  if (!CorrectOwnClient(now, &published.lines)) return std::nullopt;
+  return coord::SetZnodeConfig{FormatServerLines(published.lines), published.mzxid};
+}
+
+// Its id follows from its line, so one that was removed does not come back by a file that still names it.
+std::optional<coord::AddMember> Roster::MissingObserver(const Servers& now) const {
+  const std::vector<coord::MemberInfo> members = around_.host.machine().members();
+  const std::vector<ReplicaId> removed = around_.host.machine().removed_members();
+  for (const auto& [id, line] : settings_.servers) {
+    if (!line.observer || now.lines.contains(id)) continue;
+    const env::HostPort peer = settings_.PeerOf(line);
+    const ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, around_.config.token);
+    const auto in_the_way = [&](const coord::MemberInfo& other) {
+      return other.id == member || PeerAddressOf(other) == peer;
+    };
+    if (std::find(removed.begin(), removed.end(), member) != removed.end()) continue;
+    if (std::any_of(members.begin(), members.end(), in_the_way)) continue;
+    return coord::AddMember{member, {PeerUrl(around_.config, peer)}, true};
+  }
+  return std::nullopt;
+}
+
+// Whether it was wrong.
+bool Roster::CorrectOwnClient(const Servers& now, ServerLines* lines) const {
+  const std::optional<ServerId> id = now.IdOf(around_.config.self);
+  if (!id || !lines->contains(*id)) return false;
+  env::HostPort& said = lines->at(*id).client;
+  const std::vector<env::HostPort>& listen = around_.config.zookeeper->listen;
+  const auto serves = [&said](const env::HostPort& at) {
+    return at.port == said.port && (at.host == said.host || IsAnyHost(at.host) || IsAnyHost(said.host));
+  };
+  if (said.port == 0 || std::any_of(listen.begin(), listen.end(), serves)) return false;
+  said = listen.empty() ? env::HostPort() : listen.front();
+  return true;
+}
+
+}  // namespace quorate::server::zookeeper
