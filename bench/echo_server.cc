@@ -22,7 +22,7 @@
 #include <unordered_set>
 
 #include "etcd/rpc.pb.h"
-#include "net/nghttp2_fields.h"
+#include "net/http/nghttp2_fields.h"
 
 namespace quorate {
 namespace {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "net/grpc_client.h"
+#include "net/client/grpc_client.h"
 #include "net/reactor.h"
 
 namespace quorate::client {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "net/test_server.h"
+#include "net/server/test_server.h"
 
 namespace quorate::client {
 namespace {

@@ -14,9 +14,9 @@
 
 #include "env/posix/socket_wire.h"
 #include "env/posix/tls_testing.h"
-#include "net/grpc_client.h"
-#include "net/recorded_call.h"
-#include "net/test_server.h"
+#include "net/client/grpc_client.h"
+#include "net/client/recorded_call.h"
+#include "net/server/test_server.h"
 
 namespace quorate::net {
 namespace {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The rows of src/net/h1_rfc9112_test.cc, asked of a real etcd: what the table says of Go's server is so."""
+"""The rows of src/net/server/h1_rfc9112_test.cc, asked of a real etcd: what the table says of Go's server is so."""
 import os
 import subprocess
 

@@ -9,9 +9,9 @@ set(decoders
     env/past_starts.cc env/peer_memory.cc env/posix/peer_frame.cc env/posix/peer_handshake.cc env/posix/pem_file.cc
     frontend/etcd/kv/convert.cc frontend/etcd/errors.cc frontend/etcd/http/gateway.cc frontend/etcd/http/gateway_call.cc frontend/etcd/auth/jwt.cc
     base/base64.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/utf8.cc frontend/json/writer.cc
-    net/grpc.cc net/h1_exchange.cc net/h1_parser.cc net/h1_server_session.cc net/header_fields.cc net/h2_exchange.cc net/h2_server_session.cc net/h2_transport.cc
-    net/reactor.cc net/readiness.cc net/send_batch.cc net/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/websocket.cc
-    net/websocket_exchange.cc net/h1_response_parser.cc net/ip_address.cc base/nearest.cc base/text.cc
+    net/http/grpc.cc net/server/h1_exchange.cc net/server/h1_parser.cc net/server/h1_server_session.cc net/http/header_fields.cc net/server/h2_exchange.cc net/server/h2_server_session.cc net/http/h2_transport.cc
+    net/reactor.cc net/readiness.cc net/send_batch.cc net/server/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/http/websocket.cc
+    net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/nearest.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
     node/membership/join_codec.cc backup/etcd/buckets.cc backup/etcd/log.cc backup/etcd/log_records.cc backup/etcd/pages.cc
     backup/etcd/plan.cc backup/etcd/reader.cc backup/etcd/requests.cc backup/etcd/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc

@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "fuzz/target.h"
-#include "net/listener.h"
 #include "net/reactor.h"
+#include "net/server/listener.h"
 #include "net/stream.h"
 
 namespace quorate::fuzz {

@@ -5,7 +5,7 @@
 #include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/kv/convert.h"
 #include "fuzz/frontend.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 #include "quorate/locks.pb.h"
 
 namespace quorate::fuzz {

@@ -6,8 +6,8 @@
 
 #include "fuzz/connection.h"
 #include "fuzz/http_service.h"
-#include "net/h1_server_session.h"
-#include "net/websocket_testing.h"
+#include "net/http/websocket_testing.h"
+#include "net/server/h1_server_session.h"
 
 namespace quorate::fuzz {
 std::vector<std::string> Seeds() {

@@ -8,7 +8,7 @@
 #include "fuzz/connection.h"
 #include "fuzz/frontend.h"
 #include "fuzz/http_service.h"
-#include "net/h2_server_session.h"
+#include "net/server/h2_server_session.h"
 
 namespace quorate::fuzz {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::fuzz {
 

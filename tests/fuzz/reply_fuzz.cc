@@ -1,6 +1,6 @@
 // What a server that is being checked answers over HTTP/1.1: it means the same however it is split.
 #include "fuzz/target.h"
-#include "net/h1_response_parser.h"
+#include "net/client/h1_response_parser.h"
 
 namespace quorate::fuzz {
 namespace {

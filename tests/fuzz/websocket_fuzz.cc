@@ -1,7 +1,7 @@
 // The frames of a websocket's client. The first byte: how much arrives at a time.
 #include "fuzz/target.h"
-#include "net/websocket.h"
-#include "net/websocket_testing.h"
+#include "net/http/websocket.h"
+#include "net/http/websocket_testing.h"
 
 namespace quorate::fuzz {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "cli/bench/availability.h"
 #include "cli/bench/load.h"
-#include "net/test_server.h"
+#include "net/server/test_server.h"
 
 namespace quorate::cli {
 namespace {

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "client/etcd_client.h"
-#include "net/grpc_client.h"
+#include "net/client/grpc_client.h"
 #include "net/reactor.h"
 
 namespace quorate::cli {

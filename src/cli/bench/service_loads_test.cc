@@ -9,7 +9,7 @@
 #include "cli/bench/fan_out.h"
 #include "cli/bench/range_load.h"
 #include "cli/bench/stamp.h"
-#include "net/test_server.h"
+#include "net/server/test_server.h"
 
 namespace quorate::cli {
 namespace {

@@ -15,7 +15,7 @@
 #include "base/quantities.h"
 #include "cli/connection.h"
 #include "env/posix/asio_executor.h"
-#include "net/http_client.h"
+#include "net/client/http_client.h"
 
 namespace quorate::cli::consul {
 

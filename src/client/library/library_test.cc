@@ -17,7 +17,7 @@
 #include "client/paths.h"
 #include "env/posix/tls_testing.h"
 #include "etcd/rpc.pb.h"
-#include "net/test_server.h"
+#include "net/server/test_server.h"
 #include "quorate/locks.pb.h"
 
 namespace quorate {

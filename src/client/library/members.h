@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "client/endpoint.h"
-#include "net/grpc_client.h"
+#include "net/client/grpc_client.h"
 
 namespace quorate::client {
 

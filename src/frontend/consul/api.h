@@ -16,7 +16,7 @@
 #include "frontend/consul/rights.h"
 #include "frontend/consul/roster.h"
 #include "frontend/consul/waits.h"
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::frontend::consul {
 

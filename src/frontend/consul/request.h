@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 #include "frontend/consul/options.h"
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::frontend::consul {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "net/header_fields.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::frontend::dns {
 namespace {

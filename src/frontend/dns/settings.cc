@@ -6,7 +6,7 @@
 #include "base/quantities.h"
 #include "env/posix/text_file.h"
 #include "frontend/dns/message.h"
-#include "net/header_fields.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::frontend::dns {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "base/scatter.h"
 #include "frontend/dns/names.h"
-#include "net/header_fields.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::frontend::dns {
 namespace {

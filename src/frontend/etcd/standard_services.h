@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "frontend/etcd/calls/unary_call.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 

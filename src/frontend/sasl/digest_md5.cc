@@ -8,7 +8,7 @@
 #include "base/quantities.h"
 #include "frontend/sasl/hex.h"
 #include "frontend/sasl/mechanisms.h"
-#include "net/header_fields.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "net/listener.h"
+#include "net/server/listener.h"
 
 namespace quorate::server {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "echo.grpc.pb.h"
-#include "net/test_server.h"
+#include "net/server/test_server.h"
 
 namespace quorate::net {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "net/listener.h"
+#include "net/server/listener.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 
 namespace quorate::server {

@@ -8,7 +8,7 @@
 #include "frontend/consul/parse.h"
 #include "frontend/consul/request.h"
 #include "monitor/metrics/exposition.h"
-#include "net/listener.h"
+#include "net/server/listener.h"
 #include "node/config/consul_settings.h"
 #include "node/config/secrets.h"
 #include "server/consul/check_runner.h"

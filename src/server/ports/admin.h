@@ -10,7 +10,7 @@
 
 #include "monitor/report/metrics.h"
 #include "monitor/status/status_json.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 #include "server/services/overview.h"
 
 namespace quorate::server {

@@ -2,8 +2,8 @@
 
 #include <vector>
 
-#include "net/listener.h"
 #include "net/reactor.h"
+#include "net/server/listener.h"
 
 namespace quorate::server {
 namespace {

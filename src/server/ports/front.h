@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::server {
 

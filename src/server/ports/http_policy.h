@@ -4,7 +4,7 @@
 // The filters hold copies of their settings and may be called from any thread.
 #pragma once
 
-#include "net/http_filter.h"
+#include "net/http/http_filter.h"
 #include "node/config/config.h"
 
 namespace quorate::server {

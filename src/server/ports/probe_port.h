@@ -7,7 +7,7 @@
 #include <functional>
 #include <utility>
 
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::server {
 

@@ -19,7 +19,7 @@
 #include "monitor/metrics/metered_backend.h"
 #include "monitor/metrics/peer_times.h"
 #include "monitor/metrics/recovery_report.h"
-#include "net/listener.h"
+#include "net/server/listener.h"
 #include "node/process/descriptors.h"
 #include "server/consul/port.h"
 #include "server/ports/access_survey.h"

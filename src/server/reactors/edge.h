@@ -15,7 +15,7 @@
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "frontend/etcd/etcd_frontend.h"
-#include "net/listener.h"
+#include "net/server/listener.h"
 #include "server/routing/doors.h"
 #include "worker/edge_backend.h"
 

@@ -14,7 +14,7 @@
 
 #include "frontend/etcd/wiring.h"
 #include "monitor/metrics/thread_counters.h"
-#include "net/listener.h"
+#include "net/server/listener.h"
 #include "worker/home.h"
 
 namespace quorate::server {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "net/listener.h"
+#include "net/server/listener.h"
 #include "node/config/config.h"
 #include "server/routing/lobby.h"
 #include "spaces/backends.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "net/listener.h"
+#include "net/server/listener.h"
 #include "server/consul/dns/datagrams.h"
 #include "server/routing/relay.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/log.h"
 #include "env/pacer.h"
-#include "net/http_server.h"
-#include "net/listener.h"
+#include "net/http/http_server.h"
+#include "net/server/listener.h"
 #include "server/zookeeper/commands.h"
 #include "server/zookeeper/figures.h"
 

@@ -10,7 +10,7 @@
 #include <map>
 #include <memory>
 
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 #include "sim/cluster.h"
 
 namespace quorate::sim::consul {

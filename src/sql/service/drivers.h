@@ -12,9 +12,9 @@
 #include "base/result.h"
 #include "env/posix/asio_executor.h"
 #include "frontend/etcd/etcd_frontend.h"
-#include "net/grpc_server.h"
-#include "net/listener.h"
+#include "net/http/grpc_server.h"
 #include "net/reactor.h"
+#include "net/server/listener.h"
 #include "node/config/config.h"
 #include "sql/service/drivers_process.h"
 

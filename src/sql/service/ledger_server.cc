@@ -15,8 +15,8 @@
 #include "frontend/etcd/transactions/transactions_service.h"
 #include "monitor/metrics/exposition.h"
 #include "monitor/metrics/recovery_report.h"
-#include "net/listener.h"
 #include "net/reactor.h"
+#include "net/server/listener.h"
 #include "node/config/secrets.h"
 #include "sql/service/drivers_process.h"
 

@@ -15,8 +15,8 @@
 
 #include "env/executor.h"
 #include "env/posix/tls_context.h"
-#include "net/grpc_client.h"
-#include "net/grpc_server.h"
+#include "net/client/grpc_client.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::server {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "env/posix/asio_executor.h"
-#include "net/test_server.h"
+#include "net/server/test_server.h"
 
 namespace quorate::server {
 namespace {

@@ -15,7 +15,7 @@
 #include "env/posix/text_file.h"
 #include "frontend/consul/options.h"
 #include "frontend/consul/request.h"
-#include "net/listener.h"
+#include "net/server/listener.h"
 #include "node/process/descriptors.h"
 #include "node/process/service_manager.h"
 

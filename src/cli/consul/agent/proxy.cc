@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "cli/json.h"
-#include "net/grpc.h"
-#include "net/header_fields.h"
+#include "net/http/grpc.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::cli::consul {
 namespace {

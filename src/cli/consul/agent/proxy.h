@@ -10,7 +10,7 @@
 
 #include "cli/consul/agent/local_checks.h"
 #include "cli/consul/servers.h"
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::cli::consul {
 

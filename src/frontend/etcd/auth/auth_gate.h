@@ -16,7 +16,7 @@
 #include "frontend/etcd/auth/call_auth.h"
 #include "frontend/etcd/auth/token_provider.h"
 #include "frontend/etcd/wiring.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 

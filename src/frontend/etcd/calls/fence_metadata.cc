@@ -8,7 +8,7 @@
 
 #include "coord/lock/texts.h"
 #include "frontend/json/utf8.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 
 namespace quorate::frontend::etcd {
 namespace {

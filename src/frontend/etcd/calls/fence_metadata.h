@@ -9,7 +9,7 @@
 
 #include "base/result.h"
 #include "coord/command.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 

@@ -18,7 +18,7 @@
 
 #include "base/result.h"
 #include "env/executor.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace google::protobuf {
 class MessageLite;

@@ -16,7 +16,7 @@
 #include "frontend/etcd/auth/call_auth.h"
 #include "frontend/etcd/errors.h"
 #include "frontend/etcd/wiring.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace google::protobuf {
 class MessageLite;

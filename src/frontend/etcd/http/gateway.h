@@ -15,8 +15,8 @@
 #include <unordered_map>
 
 #include "env/executor.h"
-#include "net/grpc_server.h"
-#include "net/http_server.h"
+#include "net/http/grpc_server.h"
+#include "net/http/http_server.h"
 
 namespace google::protobuf {
 class Message;

@@ -11,7 +11,7 @@
 #include "frontend/json/reader.h"
 #include "frontend/json/scanner.h"
 #include "frontend/json/writer.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 #include "net/reactor.h"
 
 namespace quorate::frontend::etcd {

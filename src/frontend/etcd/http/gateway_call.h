@@ -19,8 +19,8 @@
 
 #include "env/executor.h"
 #include "frontend/etcd/http/gateway.h"
-#include "net/grpc_server.h"
-#include "net/http_server.h"
+#include "net/http/grpc_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::frontend::etcd {
 

@@ -11,7 +11,7 @@
 
 #include "base/result.h"
 #include "frontend/etcd/wiring.h"
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::frontend::etcd {
 

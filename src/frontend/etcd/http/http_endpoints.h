@@ -14,7 +14,7 @@
 
 #include "frontend/etcd/http/health_checks.h"
 #include "frontend/etcd/wiring.h"
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::frontend::etcd {
 

@@ -14,7 +14,7 @@
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/kv/range_reader.h"
 #include "frontend/etcd/wiring.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 

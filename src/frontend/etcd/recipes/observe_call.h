@@ -11,7 +11,7 @@
 
 #include "etcd/v3election.pb.h"
 #include "frontend/etcd/calls/local_steps.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 

@@ -11,7 +11,7 @@
 #include "env/executor.h"
 #include "frontend/etcd/calls/local_call.h"
 #include "frontend/etcd/recipes/acquisition.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 

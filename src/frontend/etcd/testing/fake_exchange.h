@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::frontend::etcd {
 

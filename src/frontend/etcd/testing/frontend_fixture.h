@@ -21,7 +21,7 @@
 #include "frontend/etcd/etcd_frontend.h"
 #include "frontend/etcd/testing/fake_backend.h"
 #include "frontend/etcd/testing/home_thread_testing.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 #include "worker/edge_backend.h"
 
 namespace quorate::frontend::etcd {

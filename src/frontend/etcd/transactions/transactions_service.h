@@ -17,7 +17,7 @@
 #include "env/executor.h"
 #include "env/random.h"
 #include "frontend/etcd/calls/local_call.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 #include "txn/sql/ledger.h"
 
 namespace quorate::frontend::etcd {

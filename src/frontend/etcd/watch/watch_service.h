@@ -8,7 +8,7 @@
 #include "frontend/etcd/auth/call_auth.h"
 #include "frontend/etcd/calls/leader_monitor.h"
 #include "frontend/etcd/wiring.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 

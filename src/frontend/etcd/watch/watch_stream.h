@@ -27,7 +27,7 @@
 #include "frontend/etcd/calls/leader_monitor.h"
 #include "frontend/etcd/watch/watch_service.h"
 #include "frontend/etcd/wiring.h"
-#include "net/grpc_server.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 

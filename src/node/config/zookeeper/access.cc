@@ -6,7 +6,7 @@
 #include "base/quantities.h"
 #include "base/text.h"
 #include "env/posix/pem_file.h"
-#include "net/header_fields.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::server::zookeeper {
 namespace {

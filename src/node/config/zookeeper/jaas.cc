@@ -5,7 +5,7 @@
 #include <charconv>
 #include <utility>
 
-#include "net/header_fields.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::server::zookeeper {
 namespace {

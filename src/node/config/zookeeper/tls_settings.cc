@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "base/quantities.h"
-#include "net/header_fields.h"
+#include "net/http/header_fields.h"
 #include "node/config/zookeeper/access.h"
 
 namespace quorate::server::zookeeper {

@@ -11,7 +11,7 @@
 
 #include "env/posix/host_port.h"
 #include "env/scoped_timer.h"
-#include "net/grpc_client.h"
+#include "net/client/grpc_client.h"
 
 namespace quorate::server::consul {
 

@@ -9,7 +9,7 @@
 #include "env/scoped_timer.h"
 #include "frontend/consul/parse.h"
 #include "frontend/json/utf8.h"
-#include "net/http_client.h"
+#include "net/client/http_client.h"
 #include "server/consul/checks/grpc_health.h"
 #include "server/consul/checks/reach.h"
 #include "server/consul/checks/target.h"

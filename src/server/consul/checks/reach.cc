@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "net/header_fields.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::server::consul {
 namespace {

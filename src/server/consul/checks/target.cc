@@ -5,8 +5,8 @@
 #include "base/base64.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/texts.h"
-#include "net/grpc.h"
-#include "net/header_fields.h"
+#include "net/http/grpc.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::server::consul {
 namespace {

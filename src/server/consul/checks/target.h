@@ -6,7 +6,7 @@
 #include "base/result.h"
 #include "coord/consul/records.h"
 #include "env/posix/host_port.h"
-#include "net/http_server.h"
+#include "net/http/http_server.h"
 
 namespace quorate::server::consul {
 

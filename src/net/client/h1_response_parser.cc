@@ -1,0 +1,126 @@
+#include "net/client/h1_response_parser.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "net/http/header_fields.h"
+
+namespace quorate::net {
+namespace {
+
+constexpr std::size_t kFramingPerBodyByte = 5;  // "1\r\n" and "\r\n" around the smallest chunk
+
+bool ReadWholeNumber(std::string_view text, int base, std::uint64_t* number) {
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), *number, base);
+  return error == std::errc() && end == text.end();
+}
+
+}  // namespace
+
+Status H1ResponseParser::Take(std::string_view input) {
+  while (!input.empty() && !over()) {
+    if (step_ == Step::kBody || step_ == Step::kUntilEnd || step_ == Step::kChunk) {
+      input.remove_prefix(TakeBody(input));
+      continue;
+    }
+    const std::size_t size = std::min(input.find('\n'), input.size() - 1) + 1;
+    line_.append(input.substr(0, size));
+    input.remove_prefix(size);
+    line_bytes_ += size;
+    if (line_.size() > kHeadBytesMax || line_bytes_ > kHeadBytesMax + kFramingPerBodyByte * reply_.body.size()) {
+      return Status::Unavailable("the answer's headers are too long");
+    }
+    if (!line_.ends_with('\n')) break;
+    line_.resize(line_.size() - (line_.ends_with("\r\n") ? 2 : 1));
+    if (!TakeLine(line_)) return Status::Unavailable("the answer is not HTTP");
+    line_.clear();
+  }
+  if (!input.empty()) keep_alive_ = false;
+  return Status::Ok();
+}
+
+void H1ResponseParser::TakeEnd() {
+  keep_alive_ = false;
+  if (step_ == Step::kUntilEnd) Complete();
+}
+
+bool H1ResponseParser::TakeLine(std::string_view line) {
+  switch (step_) {
+    case Step::kStatus:
+      return TakeStatus(line);
+    case Step::kFields:
+      return line.empty() ? EndHead() : TakeField(line);
+    case Step::kChunkHead:
+      if (!ReadWholeNumber(TrimBlanks(line.substr(0, line.find(';'))), 16, &left_)) return false;
+      step_ = left_ == 0 ? Step::kTrailers : Step::kChunk;
+      return true;
+    case Step::kChunkEnd:
+      step_ = Step::kChunkHead;
+      return line.empty();
+    default:
+      if (line.empty()) Complete();
+      return true;
+  }
+}
+
+bool H1ResponseParser::TakeStatus(std::string_view line) {
+  const std::size_t blank = line.find(' ');
+  if (!line.starts_with("HTTP/1.") || blank == std::string_view::npos) return false;
+  const std::string_view words = TrimBlanks(line.substr(blank));
+  std::uint64_t status = 0;
+  if (!ReadWholeNumber(words.substr(0, words.find(' ')), 10, &status) || status < 100 || status > 999) return false;
+  reply_ = {.status = static_cast<int>(status), .status_text = std::string(words)};
+  keep_alive_ = line.starts_with("HTTP/1.1");
+  step_ = Step::kFields;
+  return true;
+}
+
+bool H1ResponseParser::TakeField(std::string_view line) {
+  if (line.front() == ' ' || line.front() == '\t') return true;  // the rest of a folded one
+  const std::size_t colon = line.find(':');
+  if (colon == std::string_view::npos || line.find('\r') != std::string_view::npos) return false;
+  reply_.headers.emplace_back(LowerCase(line.substr(0, colon)), TrimBlanks(line.substr(colon + 1)));
+  reply_.spellings.emplace_back(line.substr(0, colon));
+  return true;
+}
+
+bool H1ResponseParser::EndHead() {
+  if (HasElement(reply_.headers, "connection", "close")) keep_alive_ = false;
+  if (reply_.status < 200) {
+    step_ = Step::kStatus;
+  } else if (asked_for_head_ || reply_.status == 204 || reply_.status == 304) {
+    Complete();
+  } else if (HasElement(reply_.headers, "transfer-encoding", "chunked")) {
+    step_ = Step::kChunkHead;
+  } else if (const std::string* length = FindHeader(reply_.headers, "content-length")) {
+    if (!ReadWholeNumber(*length, 10, &left_)) return false;
+    step_ = Step::kBody;
+    if (left_ == 0) Complete();
+  } else {
+    step_ = Step::kUntilEnd;
+    left_ = UINT64_MAX;
+  }
+  return true;
+}
+
+std::size_t H1ResponseParser::TakeBody(std::string_view input) {
+  const std::size_t size = std::min<std::uint64_t>(left_, input.size());
+  const std::size_t room = body_bytes_max_ - reply_.body.size();
+  reply_.body.append(input.substr(0, std::min(size, room)));
+  left_ -= size;
+  if (size > room) {
+    step_ = Step::kOver;
+  } else if (left_ == 0 && step_ == Step::kChunk) {
+    step_ = Step::kChunkEnd;
+  } else if (left_ == 0) {
+    Complete();
+  }
+  return size;
+}
+
+void H1ResponseParser::Complete() {
+  step_ = Step::kOver;
+  reply_.whole = true;
+}
+
+}  // namespace quorate::net

@@ -1,0 +1,62 @@
+// H1ResponseParser: one answer out of the bytes that an HTTP/1.1 server sends (RFC 9112). Private to net/.
+//
+// Made by HttpClient for each request. Thread rule: plain code with one owner. Invariant: whatever the server sends,
+// this holds a head of kHeadBytesMax and a body of `body_bytes_max`, and is over after a bounded number of bytes.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "net/client/http_client.h"
+
+namespace quorate::net {
+
+class H1ResponseParser {
+ public:
+  static constexpr std::size_t kHeadBytesMax = 64 * 1024;
+
+  H1ResponseParser(bool asked_for_head, std::size_t body_bytes_max)
+      : asked_for_head_(asked_for_head), body_bytes_max_(body_bytes_max) {}
+
+  Status Take(std::string_view input);  // not ok: it is no HTTP
+  void TakeEnd();                       // of the connection
+
+  bool has_head() const { return step_ > Step::kFields; }
+  bool over() const { return step_ == Step::kOver; }
+  bool reusable() const { return reply_.whole && keep_alive_; }  // the connection
+  HttpReply& reply() { return reply_; }
+
+ private:
+  enum class Step : std::uint8_t {
+    kStatus,
+    kFields,
+    kBody,
+    kUntilEnd,
+    kChunkHead,
+    kChunk,
+    kChunkEnd,
+    kTrailers,
+    kOver
+  };
+
+  bool TakeLine(std::string_view line);
+  bool TakeStatus(std::string_view line);
+  bool TakeField(std::string_view line);
+  bool EndHead();
+  std::size_t TakeBody(std::string_view input);
+  void Complete();
+
+  const bool asked_for_head_;
+  const std::size_t body_bytes_max_;
+  Step step_ = Step::kStatus;
+  bool keep_alive_ = false;
+  std::string line_;            // unfinished
+  std::size_t line_bytes_ = 0;  // of all lines, those around chunks too
+  std::uint64_t left_ = 0;      // of the body or the chunk
+  HttpReply reply_;
+};
+
+}  // namespace quorate::net

@@ -1,0 +1,174 @@
+#include "net/client/http_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "env/posix/tcp_dial.h"
+#include "env/scoped_timer.h"
+#include "net/client/h1_response_parser.h"
+#include "net/tcp_stream.h"
+#include "net/tls_stream.h"
+
+namespace quorate::net {
+namespace {
+
+constexpr std::size_t kIdleConnectionsMax = 64;
+constexpr std::uint64_t kReusedWithinNs = 30'000'000'000;  // well before a server closes one under a request
+
+bool IsOneWord(std::string_view text) {
+  return !text.empty() && std::ranges::none_of(text, [](unsigned char c) { return c <= ' ' || c == 0x7f; });
+}
+
+Result<std::string> RequestBytes(const HttpRequest& request, const env::HostPort& server) {
+  if (!IsOneWord(request.method) || !IsOneWord(request.target)) return Status::InvalidArgument("invalid method or URL");
+  std::string bytes = request.method + " " + request.target + " HTTP/1.1\r\n";
+  if (FindHeader(request.headers, "host") == nullptr) bytes += "host: " + server.ToString() + "\r\n";
+  for (const auto& [name, value] : request.headers) {
+    if (!IsOneWord(name) || name.find(':') != std::string::npos ||
+        std::ranges::any_of(value, [](unsigned char c) { return c < ' ' && c != '\t'; })) {
+      return Status::InvalidArgument("invalid header field");
+    }
+    if (name == "content-length" || name == "transfer-encoding") continue;
+    bytes.append(name).append(": ").append(value).append("\r\n");
+  }
+  if (!request.body.empty() || (request.method != "GET" && request.method != "HEAD")) {
+    bytes += "content-length: " + std::to_string(request.body.size()) + "\r\n";
+  }
+  return bytes + "\r\n" + request.body;
+}
+
+}  // namespace
+
+struct HttpClient::Pool {
+  struct Idle {
+    std::unique_ptr<Stream> stream;
+    std::uint64_t since_ns = 0;
+  };
+
+  // Null if there is none that the server has left open.
+  std::unique_ptr<Stream> TakeIdle() {
+    while (!idle.empty()) {
+      Idle last = std::move(idle.back());
+      idle.pop_back();
+      char unasked[1];
+      const bool fresh = Reactor::NowNs() - last.since_ns < kReusedWithinNs;
+      if (fresh && last.stream->Read(unasked).state == IoResult::State::kWouldBlock) return std::move(last.stream);
+    }
+    return nullptr;
+  }
+
+  Reactor& reactor;
+  env::Executor& executor;
+  const env::HostPort server;
+  const std::shared_ptr<env::TlsContext> tls;
+  std::vector<Idle> idle = {};
+};
+
+class HttpClient::Exchange final : public StreamEvents, public std::enable_shared_from_this<Exchange> {
+ public:
+  Exchange(std::shared_ptr<Pool> pool, H1ResponseParser parser, Done done)
+      : pool_(std::move(pool)), parser_(std::move(parser)), done_(std::move(done)), deadline_(pool_->executor) {}
+
+  void Start(const HttpRequest& request, const Limits& limits) {
+    Result<std::string> bytes = RequestBytes(request, pool_->server);
+    if (!bytes.ok()) return deadline_.Set(0, [this, why = bytes.status()] { Finish(why); });
+    output_ = *std::move(bytes);
+    deadline_.Set(limits.timeout_ns, [this] { Fail("no answer in time"); });
+    stream_ = pool_->TakeIdle();
+    if (stream_ != nullptr) return Converse();
+    dial_ = env::TcpDial::Start(
+        pool_->reactor.context(), pool_->executor, pool_->server, limits.connect_timeout_ns,
+        [this](env::TcpDial::Outcome outcome, boost::asio::ip::tcp::socket socket, const std::string& error) {
+          if (outcome != env::TcpDial::Outcome::kConnected) return Fail(error);
+          stream_ = std::make_unique<TcpStream>(pool_->reactor, std::move(socket));
+          if (pool_->tls)
+            stream_ = TlsStream::Dial(pool_->reactor, std::move(stream_), *pool_->tls, pool_->server.host);
+          Converse();
+        });
+  }
+
+  void Cancel() {
+    done_ = nullptr;
+    deadline_.Cancel();
+    if (dial_ != nullptr) dial_->Cancel();
+    if (stream_ != nullptr) stream_->Close();
+  }
+
+ private:
+  // Both at once: a server may refuse a body that it has not read.
+  void Converse() {
+    stream_->WaitWritable(shared_from_this());
+    stream_->WaitReadable(shared_from_this());
+  }
+
+  void OnWritable() override {
+    if (!done_) return;
+    const IoResult put = stream_->Write(std::string_view(output_).substr(sent_));
+    sent_ += put.bytes;
+    // The reader finds out why it is closed.
+    if (put.state != IoResult::State::kClosed && sent_ < output_.size()) stream_->WaitWritable(shared_from_this());
+  }
+
+  void OnReadable() override {
+    if (!done_) return;
+    const std::span<char> buffer = pool_->reactor.read_buffer();
+    const IoResult got = stream_->Read(buffer);
+    if (got.state == IoResult::State::kClosed) {
+      parser_.TakeEnd();
+      return Fail(stream_->failure().empty() ? "the connection was closed" : stream_->failure());
+    }
+    if (const Status taken = parser_.Take({buffer.data(), got.bytes}); !taken.ok()) return Fail(taken.message());
+    if (!parser_.over()) return stream_->WaitReadable(shared_from_this());
+    if (parser_.reusable() && sent_ == output_.size() && pool_->idle.size() < kIdleConnectionsMax) {
+      pool_->idle.push_back({std::move(stream_), Reactor::NowNs()});
+    }
+    Finish(std::move(parser_.reply()));
+  }
+
+  void Fail(const std::string& why) {
+    if (parser_.has_head()) return Finish(std::move(parser_.reply()));
+    Finish(sent_ == 0 ? Status::FailedPrecondition(why) : Status::Unavailable(why));
+  }
+
+  void Finish(Result<HttpReply> reply) {
+    const auto self = shared_from_this();
+    const Done done = std::move(done_);
+    Cancel();
+    done(std::move(reply));
+  }
+
+  const std::shared_ptr<Pool> pool_;
+  H1ResponseParser parser_;
+  Done done_;  // empty when it is over
+  env::ScopedTimer deadline_;
+  std::shared_ptr<env::TcpDial> dial_;
+  std::unique_ptr<Stream> stream_;
+  std::string output_;
+  std::size_t sent_ = 0;
+};
+
+HttpClient::HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort server,
+                       std::shared_ptr<env::TlsContext> tls)
+    : pool_(new Pool{reactor, executor, std::move(server), std::move(tls)}) {}
+
+std::unique_ptr<HttpClient::Call> HttpClient::Ask(const HttpRequest& request, const Limits& limits, Done done) {
+  struct Handle final : Call {
+    ~Handle() override { exchange->Cancel(); }
+    std::shared_ptr<Exchange> exchange;
+  };
+  auto call = std::make_unique<Handle>();
+  call->exchange =
+      std::make_shared<Exchange>(pool_, H1ResponseParser(request.method == "HEAD", limits.body_bytes), std::move(done));
+  call->exchange->Start(request, limits);
+  return call;
+}
+
+void HttpClient::CloseIdle() {
+  pool_->idle.clear();
+}
+
+const env::HostPort& HttpClient::server() const {
+  return pool_->server;
+}
+
+}  // namespace quorate::net

@@ -1,0 +1,154 @@
+#include "net/server/h1_exchange.h"
+
+#include <array>
+#include <boost/beast/http/status.hpp>
+#include <charconv>
+#include <string_view>
+#include <utility>
+
+#include "net/http/grpc_server.h"
+#include "net/server/h1_server_session.h"
+
+namespace quorate::net {
+namespace {
+
+namespace http = boost::beast::http;
+
+std::string ChunkHead(std::size_t length) {
+  std::array<char, 2 * sizeof length> digits;
+  const auto [end, error] = std::to_chars(digits.begin(), digits.end(), length, 16);
+  static_cast<void>(error);
+  return std::string(digits.data(), end) + "\r\n";
+}
+
+}  // namespace
+
+std::string FormatHead(const HttpResponse& response, H1Head how) {
+  std::string head;
+  head.reserve(255);
+  head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
+  head += std::string_view(http::obsolete_reason(static_cast<http::status>(response.status)));
+  const auto add = [&head](std::string_view name, std::string_view value) {
+    head.append("\r\n").append(name).append(": ").append(value);
+  };
+  if (!response.content_type.empty()) add("Content-Type", response.content_type);
+  for (const auto& [name, value] : response.headers) add(name, value);
+  if (how.chunked) add("Transfer-Encoding", "chunked");
+  if (how.length.has_value()) add("Content-Length", std::to_string(*how.length));
+  if (!how.keep_alive) add("Connection", "close");
+  if (how.keep_alive && how.http10) add("Connection", "keep-alive");
+  head += "\r\n\r\n";
+  return head;
+}
+
+H1Exchange::~H1Exchange() {
+  session_.TakeOutput(held_bytes());
+}
+
+void H1Exchange::Run(HttpService& service, HttpRequest request) {
+  handler_ = service.OpenHttp(request, *this);
+  if (handler_ == nullptr && !ended_) {
+    service.Handle(request, [weak = session_.weak_from_this()](HttpResponse response) {
+      const auto session = weak.lock();
+      if (session != nullptr) session->Respond(std::move(response));
+    });
+  }
+}
+
+void H1Exchange::Push(std::string bytes) {
+  Release();
+  session_.AddOutput(bytes.size());
+  output_.Push(std::move(bytes));
+  if (output_.size() > kCallQueueCapBytes) over_cap_ = true;
+  session_.Touch();
+}
+
+void H1Exchange::Respond(HttpResponse response) {
+  if (ended_ || begun_) return;
+  ended_ = true;
+  if (edit_headers_) edit_headers_(&response.headers);
+  Push(FormatHead(response, {.keep_alive = session_.keep_alive(), .http10 = http10_, .length = response.body.size()}));
+  if (!head_only_) Push(std::move(response.body));
+}
+
+void H1Exchange::Begin(const HttpResponse& head) {
+  if (ended_ || begun_) return;
+  begun_ = true;
+  chunked_ = !http10_;
+  if (http10_) session_.CloseAfterAnswer();
+  HttpResponse edited = head;
+  if (edit_headers_) edit_headers_(&edited.headers);
+  Push(FormatHead(edited, {.keep_alive = session_.keep_alive(), .chunked = chunked_}));
+}
+
+void H1Exchange::Write(std::string piece) {
+  if (ended_ || !begun_ || piece.empty() || head_only_) return;
+  if (!chunked_) return Push(std::move(piece));
+  Push(ChunkHead(piece.size()));
+  piece += "\r\n";
+  Push(std::move(piece));
+}
+
+void H1Exchange::End() {
+  if (ended_ || !begun_) return;
+  ended_ = true;
+  if (chunked_ && !head_only_) Push("0\r\n\r\n");
+  session_.Touch();
+}
+
+bool H1Exchange::HasRoom(AnswerSize size) const {
+  return session_.HasRoom(size);
+}
+
+void H1Exchange::WhenRoom(AnswerSize size, std::function<void()> start) {
+  if (ended_) return;
+  if (HasRoom(size)) return start();
+  start_ = std::move(start);
+  start_size_ = size;
+  session_.Starve();
+}
+
+void H1Exchange::Reserve(std::size_t bytes) {
+  if (ended_) return;
+  reserved_ += bytes;
+  session_.AddOutput(bytes);
+}
+
+void H1Exchange::Release() {
+  session_.TakeOutput(std::exchange(reserved_, 0));
+}
+
+const Entrance* H1Exchange::entrance() const {
+  return session_.entrance();
+}
+
+std::string H1Exchange::peer() const {
+  return session_.peer();
+}
+
+void H1Exchange::PopInto(std::string& out, std::size_t count) {
+  output_.PopInto(out, count);
+  session_.TakeOutput(count);
+}
+
+void H1Exchange::AfterWrite() {
+  if (start_ && HasRoom(start_size_)) {
+    std::exchange(start_, nullptr)();
+  } else if (start_) {
+    session_.Starve();
+  }
+  if (over_cap_ && output_.size() < kCallQueueCapBytes / 2) {
+    over_cap_ = false;
+    if (handler_ != nullptr && !ended_) handler_->OnWritable();
+  }
+}
+
+void H1Exchange::Done() {
+  start_ = nullptr;
+  ended_ = true;
+  Release();
+  const std::unique_ptr<HttpHandler> handler = std::move(handler_);
+  if (handler != nullptr) handler->OnDone();
+}
+
+}  // namespace quorate::net

@@ -1,0 +1,86 @@
+// H1Exchange: one request of an HTTP/1.1 connection that a handler answers, between the session and the handler.
+// Private to net/.
+//
+// Made by H1ServerSession, which writes what is queued here to its socket. WebSocketExchange is the other kind. Thread
+// rule: the reactor's thread. Invariant: what is queued and reserved is counted in ServerMetrics::output_bytes until it
+// is taken or dropped.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "net/byte_queue.h"
+#include "net/http/http_filter.h"
+#include "net/http/http_server.h"
+
+namespace quorate::net {
+
+class H1ServerSession;
+
+// Status line and headers. A body whose length is not known comes in chunks, or (HTTP/1.0) ends with the connection.
+struct H1Head {
+  bool keep_alive = true;
+  bool http10 = false;  // whose clients take a connection for closed unless they are told otherwise
+  bool chunked = false;
+  std::optional<std::size_t> length = std::nullopt;
+};
+std::string FormatHead(const HttpResponse& response, H1Head how);
+
+class H1Exchange : public HttpExchange {
+ public:
+  H1Exchange(H1ServerSession& session, bool http10, bool head_only)
+      : session_(session), http10_(http10), head_only_(head_only) {}
+  ~H1Exchange() override;
+
+  void Respond(HttpResponse response) override;
+  void Begin(const HttpResponse& head) override;
+  void Write(std::string piece) override;
+  void End() override;
+  std::size_t queued_bytes() const override { return output_.size(); }
+  bool HasRoom(AnswerSize size) const override;
+  void WhenRoom(AnswerSize size, std::function<void()> start) override;
+  void Reserve(std::size_t bytes) override;
+  std::string peer() const override;
+  const Entrance* entrance() const override;
+
+  void EditHeadersWith(HttpHeaderEdit edit) { edit_headers_ = std::move(edit); }
+  void Run(HttpService& service, HttpRequest request);
+  bool ended() const { return ended_; }
+  bool cancellable() const { return handler_ != nullptr; }
+  std::size_t held_bytes() const { return output_.size() + reserved_; }
+  void PopInto(std::string& out, std::size_t count);
+  void AfterWrite();  // from the loop: start what waited, offer room
+  void Done();        // the handler's OnDone, unless it never had a handler or was told already
+
+ protected:
+  void Push(std::string bytes);
+  void Receive(std::string_view body) {
+    if (handler_ != nullptr) handler_->OnBody(body);
+  }
+  void MarkEnded() { ended_ = true; }
+  H1ServerSession& session() const { return session_; }
+
+ private:
+  void Release();
+
+  H1ServerSession& session_;
+  const bool http10_;
+  const bool head_only_;
+  std::unique_ptr<HttpHandler> handler_;
+  HttpHeaderEdit edit_headers_;
+  ByteQueue output_;
+  std::size_t reserved_ = 0;
+  std::function<void()> start_;  // of WhenRoom, while it waits
+  AnswerSize start_size_ = AnswerSize::kSmall;
+  bool begun_ = false;
+  bool chunked_ = false;
+  bool ended_ = false;
+  bool over_cap_ = false;  // OnWritable is owed
+};
+
+}  // namespace quorate::net

@@ -1,0 +1,290 @@
+#include "net/server/h1_parser.h"
+
+#include <algorithm>
+#include <charconv>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "net/http/header_fields.h"
+
+namespace quorate::net {
+namespace {
+
+constexpr std::size_t kChunkDigitsMax = 16;
+constexpr std::string_view kNoRequestLine = "this is no request line";
+constexpr std::size_t kReserveMax = 64 * 1024;  // of a body that is only announced
+
+bool IsDigit(char c) {
+  return c >= '0' && c <= '9';
+}
+bool IsLetterOrDigit(char c) {
+  return IsDigit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+}
+bool IsControlCharacter(char c) {
+  return static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
+}
+bool IsBlank(char c) {
+  return c == ' ' || c == '\t';
+}
+
+template <class Judge>
+bool All(std::string_view text, Judge judge) {
+  return std::all_of(text.begin(), text.end(), judge);
+}
+
+bool IsToken(std::string_view text) {
+  constexpr std::string_view kOthers = "!#$%&'*+-.^_`|~";
+  return !text.empty() &&
+         All(text, [&](char c) { return IsLetterOrDigit(c) || kOthers.find(c) != std::string_view::npos; });
+}
+
+bool IsValue(std::string_view text) {
+  return All(text, [](char c) { return !IsControlCharacter(c) || c == '\t'; });
+}
+
+// Host and port of a URI (RFC 3986, section 3.2).
+bool IsHost(std::string_view text) {
+  constexpr std::string_view kOthers = "!$%&'()*+,-.:;=[]_~";
+  return All(text, [&](char c) { return IsLetterOrDigit(c) || kOthers.find(c) != std::string_view::npos; });
+}
+
+// A '%' begins the number of a byte.
+bool IsPath(std::string_view text) {
+  const auto is_hex = [](char c) { return IsDigit(c) || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'); };
+  for (std::size_t at = text.find('%'); at != std::string_view::npos; at = text.find('%', at + 1)) {
+    if (text.size() < at + 3 || !is_hex(text[at + 1]) || !is_hex(text[at + 2])) return false;
+  }
+  return true;
+}
+
+// Digits only; nothing: it is no number, or above what fits.
+std::optional<std::uint64_t> ReadNumber(std::string_view digits, int base) {
+  std::uint64_t number = 0;
+  const char* const end = digits.data() + digits.size();
+  const auto [read, error] = std::from_chars(digits.data(), end, number, base);
+  if (digits.empty() || error != std::errc() || read != end) return std::nullopt;
+  return number;
+}
+
+}  // namespace
+
+std::size_t H1Parser::Take(std::string_view input) {
+  std::size_t taken = 0;
+  while (taken < input.size() && !whole() && !refusal_.has_value()) {
+    const std::string_view rest = input.substr(taken);
+    const bool in_body = step_ == Step::kBody || step_ == Step::kChunk;
+    const std::size_t used = in_body ? TakeBody(rest) : step_ == Step::kChunkEnd ? TakeChunkEnd(rest) : TakeLine(rest);
+    if (used == 0) break;
+    taken += used;
+  }
+  return taken;
+}
+
+void H1Parser::Refuse(int status, std::string_view why) {
+  if (!refusal_.has_value()) refusal_ = Refusal{status, why};
+}
+
+void H1Parser::RefuseLongLine() {
+  if (step_ == Step::kRequestLine) return Refuse(414, "the target is too long");
+  if (step_ == Step::kFields || step_ == Step::kTrailers) return Refuse(431, "the headers are too long");
+  Refuse(400, "the chunks say too much besides their data");
+}
+
+// The head's lines may end with a bare line feed (section 2.2), those of chunks may not: what stands before a proxy may
+// not see an end there.
+std::size_t H1Parser::TakeLine(std::string_view input) {
+  const std::size_t end = input.find('\n');
+  if (std::min(end, input.size()) > header_bytes_left_ + (step_ == Step::kChunkHead ? kChunkDigitsMax : 0)) {
+    RefuseLongLine();
+    return 0;
+  }
+  if (end == std::string_view::npos) {
+    // TLS, say, may not get to a line's end, and waits for an answer.
+    const std::string_view method = input.substr(0, input.find(' '));
+    if (step_ == Step::kRequestLine && input != "\r" && !IsToken(method)) Refuse(400, kNoRequestLine);
+    return 0;
+  }
+  std::string_view line = input.substr(0, end);
+  const bool whole_end = line.ends_with('\r');
+  if (whole_end) line.remove_suffix(1);
+  switch (step_) {
+    case Step::kChunkHead:
+      whole_end ? TakeChunkHead(line) : Refuse(400, "a chunk's size ends with CR LF");
+      return end + 1;
+    case Step::kRequestLine:
+      if (!line.empty()) TakeRequestLine(line);
+      break;
+    default:
+      TakeField(line);
+  }
+  header_bytes_left_ -= std::min(end + 1, header_bytes_left_);
+  return end + 1;
+}
+
+std::size_t H1Parser::TakeBody(std::string_view input) {
+  const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(input.size(), body_bytes_left_));
+  request_.body.append(input.substr(0, part));
+  body_bytes_left_ -= part;
+  if (body_bytes_left_ == 0) step_ = step_ == Step::kChunk ? Step::kChunkEnd : Step::kWhole;
+  return part;
+}
+
+std::size_t H1Parser::TakeChunkEnd(std::string_view input) {
+  constexpr std::string_view kEnd = "\r\n";
+  if (!kEnd.starts_with(input.substr(0, kEnd.size()))) Refuse(400, "a chunk is longer than its size");
+  if (refusal_.has_value() || input.size() < kEnd.size()) return 0;
+  step_ = Step::kChunkHead;
+  return kEnd.size();
+}
+
+// Section 3: three words with one space between them.
+void H1Parser::TakeRequestLine(std::string_view line) {
+  const std::size_t first = std::min(line.find(' '), line.size());
+  const std::size_t second = line.find(' ', first + 1);
+  if (!IsToken(line.substr(0, first)) || second == std::string_view::npos) return Refuse(400, kNoRequestLine);
+  request_.method = line.substr(0, first);
+  TakeVersion(line.substr(second + 1));
+  TakeTarget(line.substr(first + 1, second - first - 1));
+  step_ = Step::kFields;
+}
+
+void H1Parser::TakeVersion(std::string_view version) {
+  constexpr std::string_view kName = "HTTP/";
+  const std::string_view number = version.substr(std::min(kName.size(), version.size()));
+  if (!version.starts_with(kName) || number.size() != 3 || !IsDigit(number[0]) || number[1] != '.' ||
+      !IsDigit(number[2])) {
+    return Refuse(400, "this is no version of HTTP");
+  }
+  if (number[0] != '1') return Refuse(505, "this version of HTTP is not spoken here");
+  http10_ = number[2] == '0';
+}
+
+// Section 3.2: a path, or a whole URI as to a proxy, whose host is then the one that counts. CONNECT has host and port,
+// OPTIONS may have "*".
+void H1Parser::TakeTarget(std::string_view target) {
+  constexpr std::string_view kWrong = "this is no target";
+  if (target.empty() || !All(target, [](char c) { return !IsControlCharacter(c); })) return Refuse(400, kWrong);
+  request_.target = target;
+  if (request_.method == "CONNECT" && target[0] != '/') {
+    return IsHost(target) ? void() : Refuse(400, kWrong);
+  }
+  if (target == "*" && request_.method == "OPTIONS") return;
+  if (target[0] != '/') {
+    constexpr std::string_view kHostFollows = "://";
+    const std::size_t scheme = target.find(kHostFollows);
+    if (scheme == std::string_view::npos || !IsToken(target.substr(0, scheme))) return Refuse(400, kWrong);
+    target.remove_prefix(scheme + kHostFollows.size());
+    const std::size_t path = std::min(target.find_first_of("/?"), target.size());
+    authority_ = target.substr(0, path);
+    authority_.erase(0, authority_.rfind('@') + 1);
+    if (authority_.empty() || !IsHost(authority_)) return Refuse(400, kWrong);
+    request_.target = target.substr(path);
+    if (!request_.target.starts_with('/')) request_.target.insert(0, 1, '/');
+  }
+  if (!IsPath(std::string_view(request_.target).substr(0, request_.target.find('?')))) Refuse(400, kWrong);
+}
+
+// Section 5, of the head or the trailers. A line that begins with a blank goes on with the one before.
+void H1Parser::TakeField(std::string_view line) {
+  const bool in_head = step_ == Step::kFields;
+  if (line.empty()) {
+    if (in_head) return EndHead();
+    step_ = Step::kWhole;
+    return;
+  }
+  HttpHeaders& fields = in_head ? request_.headers : trailers_;
+  if (!IsValue(line)) return Refuse(400, "a header has a control character");
+  if (IsBlank(line[0])) {
+    if (fields.empty()) return Refuse(400, "the first header begins with a blank");
+    std::string& value = fields.back().second;
+    const std::string_view more = TrimBlanks(line);
+    if (!value.empty() && !more.empty()) value += ' ';
+    value += more;
+    return;
+  }
+  const std::size_t colon = std::min(line.find(':'), line.size());
+  if (colon == line.size() || !IsToken(line.substr(0, colon))) return Refuse(400, "this is no header");
+  fields.emplace_back(LowerCase(line.substr(0, colon)), TrimBlanks(line.substr(colon + 1)));
+}
+
+void H1Parser::EndHead() {
+  CheckHost();
+  const HttpHeaders& headers = request_.headers;
+  const bool close = HasElement(headers, "connection", "close");
+  keep_alive_ = !close && (!http10_ || HasElement(headers, "connection", "keep-alive"));
+  FrameBody();
+  if (step_ == Step::kFields) step_ = Step::kWhole;
+  // RFC 9110, section 10.1.1; HTTP/1.0 does not know it, and who has no body does not wait.
+  const std::vector<std::string> expected = ListElements(headers, "expect");
+  const bool known = std::find(expected.begin(), expected.end(), "100-continue") != expected.end();
+  if (!expected.empty() && !known) Refuse(417, "only 100-continue can be expected");
+  asks_to_go_on_ = known && !http10_ && !whole();
+}
+
+// Section 3.2.
+void H1Parser::CheckHost() {
+  int hosts = 0;
+  for (auto& [name, value] : request_.headers) {
+    if (name != "host") continue;
+    ++hosts;
+    if (!IsHost(value)) Refuse(400, "malformed Host header");
+    if (!authority_.empty()) value = authority_;
+  }
+  if (hosts > 1) Refuse(400, "too many Host headers");
+  if (hosts == 0 && !http10_) Refuse(400, "missing required Host header");
+}
+
+void H1Parser::Await(std::uint64_t body_bytes, Step step) {
+  if (body_bytes > body_bytes_max_ - request_.body.size()) return Refuse(413, "the body is too long");
+  body_bytes_left_ = body_bytes;
+  if (body_bytes > 0) step_ = step;
+}
+
+// Section 6.3: how long the body is. What cannot be told for sure is refused, since the rest would be run as requests.
+void H1Parser::FrameBody() {
+  const HttpHeaders& headers = request_.headers;
+  if (FindHeader(headers, "transfer-encoding") == nullptr) return FrameByLength();
+  const std::vector<std::string> codings = ListElements(headers, "transfer-encoding");
+  if (http10_) return Refuse(400, "a request of version 1.0 has no Transfer-Encoding");
+  if (codings.empty() || codings.back() != "chunked" || std::count(codings.begin(), codings.end(), "chunked") > 1) {
+    return Refuse(400, "Transfer-Encoding has to end with chunked");
+  }
+  if (codings.size() > 1) return Refuse(501, "unsupported transfer encoding");
+  // The length does not count. Who sends both may have been understood otherwise on the way here: nothing more is taken
+  // from this connection (section 6.1).
+  if (FindHeader(headers, "content-length") != nullptr) keep_alive_ = false;
+  step_ = Step::kChunkHead;
+}
+
+void H1Parser::FrameByLength() {
+  const std::string* first = nullptr;
+  for (const auto& [name, value] : request_.headers) {
+    if (name != "content-length") continue;
+    if (first != nullptr && value != *first) return Refuse(400, "several values of Content-Length");
+    first = &value;
+  }
+  if (first == nullptr) return;
+  const std::optional<std::uint64_t> length = ReadNumber(*first, 10);
+  if (!length.has_value()) return Refuse(400, "Content-Length is no number");
+  Await(*length, Step::kBody);
+  if (!refusal_.has_value()) request_.body.reserve(std::min<std::uint64_t>(*length, kReserveMax));
+}
+
+// Section 7.1: the size, and perhaps extensions, which nobody here knows.
+void H1Parser::TakeChunkHead(std::string_view line) {
+  const std::string_view size = line.substr(0, line.find_first_of("; \t"));
+  const std::string_view rest = TrimBlanks(line.substr(size.size()));
+  const std::optional<std::uint64_t> bytes = ReadNumber(size, 16);
+  if (!bytes.has_value() || size.size() > kChunkDigitsMax || !(rest.empty() || rest[0] == ';') || !IsValue(rest)) {
+    return Refuse(400, "this is no chunk's size");
+  }
+  header_bytes_left_ -= std::min(line.size() - size.size(), header_bytes_left_);
+  if (*bytes == 0) {
+    step_ = Step::kTrailers;
+  } else {
+    Await(*bytes, Step::kChunk);
+  }
+}
+
+}  // namespace quorate::net
