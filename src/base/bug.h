@@ -2,7 +2,7 @@
 //
 // Constant false unless the tree is built with -DQUORATE_BUGS=1 (the `bugs` preset), so a release binary holds neither
 // the branch nor the name. In the `bugs` preset one bug at a time is switched on by name (SelectBug) before a run
-// starts. The registry with each bug's reference is sim/bugs.cc. Thread rule: SelectBug before any thread starts.
+// starts. The registry with each bug's reference is sim/bugs/bugs.cc. Thread rule: SelectBug before any thread starts.
 #pragma once
 
 #include <string_view>

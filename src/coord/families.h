@@ -10,7 +10,7 @@
 //     an exceeded quota is to refuse it, MayReadValues, ReadBytes and Need if it reads values, which may not be in
 //     memory.
 // Then tests fail until command_testing.h draws it and command_test.cc has its golden bytes, and the simulator's model
-// (sim/model.h), which judges by itself, does not compile without it.
+// (sim/checkers/model.h), which judges by itself, does not compile without it.
 //
 // A family more is a folder like these, and a line in each of the two lists here.
 #pragma once

@@ -5,9 +5,9 @@
 #include <iterator>
 #include <utility>
 
-#include "sim/bugs.h"
+#include "sim/bugs/bugs.h"
+#include "sim/core/protocols.h"
 #include "sim/jobs.h"
-#include "sim/protocols.h"
 
 namespace quorate::sim {
 namespace {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <vector>
 
-#include "sim/protocols.h"
+#include "sim/core/protocols.h"
 
 namespace quorate::sim {
 namespace {

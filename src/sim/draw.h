@@ -5,11 +5,11 @@
 
 #include <cstdint>
 
-#include "sim/cluster.h"
-#include "sim/nemesis.h"
-#include "sim/random.h"
+#include "sim/core/random.h"
+#include "sim/faults/nemesis.h"
 #include "sim/run.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
+#include "sim/world/cluster.h"
 
 namespace quorate::sim {
 

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "consensus/core.h"
-#include "sim/checkers.h"
-#include "sim/scenario.h"
-#include "sim/strike.h"
+#include "sim/checkers/checkers.h"
+#include "sim/core/strike.h"
+#include "sim/faults/scenario.h"
 
 namespace quorate::sim {
 
@@ -26,7 +26,7 @@ struct RunOptions {
   std::vector<Strike> plan;                      // of the seed's own run; empty = drawn
   std::set<std::uint64_t> skipped;               // strikes of the plan that are left out, by number
   std::function<void(const Strike&)> on_strike;  // told of each as it happens
-  std::string bug;                               // of sim/bugs.h, in the `bugs` preset; "" = none
+  std::string bug;                               // of sim/bugs/bugs.h, in the `bugs` preset; "" = none
   bool canary = false;                           // falsifies an answer at the end: the run must fail
   std::string trace;                             // where to write the run's page; "" = nowhere
 };

@@ -10,10 +10,10 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "sim/bugs.h"
-#include "sim/nemesis.h"
+#include "sim/bugs/bugs.h"
+#include "sim/core/protocols.h"
+#include "sim/faults/nemesis.h"
 #include "sim/pinned.h"
-#include "sim/protocols.h"
 #include "sim/tally.h"
 
 namespace quorate::sim {

@@ -10,11 +10,11 @@
 
 #include "base/log.h"
 #include "sim/bug_search.h"
-#include "sim/bugs.h"
+#include "sim/bugs/bugs.h"
+#include "sim/core/protocols.h"
 #include "sim/explore/explore_command.h"
 #include "sim/jobs.h"
 #include "sim/pinned.h"
-#include "sim/protocols.h"
 #include "sim/seed_runs.h"
 #include "sim/shrink.h"
 

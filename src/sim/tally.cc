@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/probe.h"
-#include "sim/scheduler.h"
+#include "sim/core/scheduler.h"
 
 namespace quorate::sim {
 namespace {

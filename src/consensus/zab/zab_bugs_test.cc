@@ -1,5 +1,6 @@
-// Each seeded bug of this folder really breaks what it says (the registry is src/sim/bugs_zab.cc): one node does the
-// right thing without it, and not with it. That is what holds those that the simulator's random schedules do not meet.
+// Each seeded bug of this folder really breaks what it says (the registry is src/sim/bugs/bugs_zab.cc): one node does
+// the right thing without it, and not with it. That is what holds those that the simulator's random schedules do not
+// meet.
 #ifdef QUORATE_BUGS
 
 #include <gtest/gtest.h>

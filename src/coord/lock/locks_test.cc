@@ -1,4 +1,4 @@
-// Queues, tokens, repeats, time and limits. The simulator holds the same against a model (sim/lock_model.h).
+// Queues, tokens, repeats, time and limits. The simulator holds the same against a model (sim/checkers/lock_model.h).
 #include <rapidcheck.h>
 
 #include <set>

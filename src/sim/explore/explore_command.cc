@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/log.h"
-#include "sim/bugs.h"
+#include "sim/bugs/bugs.h"
 #include "sim/explore/explorer.h"
 
 namespace quorate::sim::explore {

@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "consensus/core.h"
-#include "sim/checkers.h"
+#include "sim/checkers/checkers.h"
 #include "sim/explore/event.h"
 #include "sim/explore/history.h"
 #include "sim/explore/local_states.h"

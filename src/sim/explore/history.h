@@ -21,7 +21,7 @@
 
 #include "base/ids.h"
 #include "consensus/core.h"
-#include "sim/checkers.h"
+#include "sim/checkers/checkers.h"
 #include "sim/explore/local_states.h"
 
 namespace quorate::sim::explore {

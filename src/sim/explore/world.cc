@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/check.h"
-#include "sim/describe.h"
 #include "sim/explore/explorer.h"
+#include "sim/trace/describe.h"
 
 namespace quorate::sim::explore {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
-#include "sim/describe.h"
+#include "sim/trace/describe.h"
 #include "sim/trace/page.h"
 
 namespace quorate::sim {

@@ -15,7 +15,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "consensus/core.h"
-#include "sim/checkers.h"
+#include "sim/checkers/checkers.h"
 
 namespace quorate::sim {
 

@@ -1,0 +1,64 @@
+#include "sim/bugs/bugs.h"
+
+#ifdef QUORATE_BUGS
+namespace quorate::sim {
+
+std::vector<SeededBug> TransactionBugs() {
+  const std::vector<std::string> halves{"serializability", "bank", "backup", "atomicity", "repeat"};
+  const std::string rules = "docs/design/009-transactions.md: ";
+  return {
+      {"across_late_prepare", "a Prepare that comes after recovery has refused it votes yes",
+       "coord/txn/standing.h: a stage never falls", halves},
+      {"across_asker_wakes_after_abort", "an attempt that was aborted and forgotten is taken for a new one",
+       "coord/txn/intents.h", halves},
+      {"across_outcome_forgotten_early", "a commit is forgotten before all spaces have finished",
+       "txn/cross_space/attempt.h, invariant 2", halves},
+      {"across_resolver_presumes_abort", "a resolver that lacks a vote aborts, while a slow asker commits",
+       rules + "silence is no vote", halves},
+      {"across_asker_aborts_by_itself", "an asker that lacks a vote aborts, while a resolver commits",
+       rules + "silence is no vote", halves},
+      {"across_sealed_vote_withdrawn", "the asker takes back a vote that a resolver has counted",
+       "txn/cross_space/attempt.h, invariant 1", halves},
+      {"across_classic_skips_its_decision", "the classic way answers before its decision is logged",
+       "presumed abort: the commit record comes first", halves},
+      {"across_own_compares_choose", "each space takes the branch of its own compares", "txn/cross_space/transaction.h",
+       halves},
+      {"across_reader_sees_half", "a transaction that only reads does not look a second time", "read skew, Adya's G2",
+       halves},
+      {"across_read_lock_dropped", "a vote does not hold what it has only read", "write skew, Adya's G2", halves},
+      {"across_read_passes_hold", "a linearizable read does not wait for a prepared write",
+       rules + "it may be committed", halves},
+      {"across_write_passes_hold", "a plain write does not wait for a prepared transaction",
+       "coord/txn/participant.h, invariant 1", halves},
+      {"across_holds_lost_at_a_start",
+       "after a start or a snapshot, prepared parts hold nothing",
+       "coord/txn/participant.h, invariant 1",
+       {"state-hash", "model", "revision"}},
+      {"across_one_id_at_two_members",
+       "a vote does not hold the client's id",
+       "coord/txn/needs.h",
+       {"serializability", "repeat", "state-hash", "liveness"}},
+      {"across_outcomes_lost_at_a_start",
+       "after a start, ids are not looked for on the disk",
+       "coord/txn/outcomes.h, invariant 1",
+       {"state-hash", "model", "revision", "repeat", "serializability"}},
+      {"across_open_record_taken_for_aborted", "a part is aborted while its record may still commit",
+       "spaces/txn/records.h", halves},
+      {"across_gate_lets_through",
+       "transactions go on while a backup pins its spaces",
+       "spaces/txn/gate.h",
+       {"backup"}},
+      {"across_default_first", "Run acquires default first, and Decide last", "coord/txn/messages.h", {"deadlock"}},
+      {"across_sleeper_resolves_nothing",
+       "the leader of a sleeping space does not look at old Prepares",
+       "spaces/txn/resolver.h",
+       {"blocking", "liveness", "effort"}},
+      {"across_deleted_space_leaves_early",
+       "a deleted space goes while others need its vote",
+       "spaces/replicas/steering.h",
+       {"liveness"}},
+  };
+}
+
+}  // namespace quorate::sim
+#endif

@@ -1,0 +1,197 @@
+#include "sim/checkers/consul_model.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/check.h"
+
+namespace quorate::sim::consul {
+
+namespace real = coord::consul;
+
+std::string Question::target() const {
+  if (of == Of::kSessions) return "session/list?";
+  if (of == Of::kService) return "health/service/" + name + "?";
+  return "kv/" + name + (of == Of::kPrefix ? "?recurse&" : "?");
+}
+
+const std::vector<Question>& Questions() {
+  using enum Question::Of;
+  static const std::vector<Question> all{{kKey, "lock/0"},       {kKey, "data/0"},   {kKey, "never"},
+                                         {kPrefix, "lock/"},     {kPrefix, "data/"}, {kService, "service0"},
+                                         {kService, "service1"}, {kSessions, ""}};
+  return all;
+}
+
+std::string WordOf(const std::string& what, Index modified) {
+  return what + "@" + std::to_string(modified) + " ";
+}
+
+std::string WordOf(const real::Entry& entry) {
+  return WordOf(entry.key + "=" + entry.value + "," + entry.session + "#" + std::to_string(entry.lock_index) + "," +
+                    std::to_string(entry.create_index),
+                entry.modify_index);
+}
+
+std::string Digest(const coord::ConsulChanged& changed) {
+  return real::OutcomeOf(changed).failures.empty() ? "Consul's operations done" : "Consul's operations failed";
+}
+
+ConsulModel::ConsulModel() {
+  for (const Question& question : Questions()) answers_[question.target()] = {{1, ""}};
+}
+
+Index ConsulModel::IndexAt(const Question& question, Index revision) const {
+  return std::prev(AnswersTo(question).upper_bound(revision))->first;
+}
+
+coord::ConsulChanged ConsulModel::Run(const coord::ChangeConsul& change, Index index, std::uint64_t now_ns) {
+  index_ = index;
+  now_ns_ = now_ns;
+  State before = state_;
+  for (const real::Operation& operation : real::OperationsOf(change).value_or(real::Operations())) {
+    if (!Run(operation)) {
+      state_ = std::move(before);
+      return real::ResponseOf({{}, {real::Failure()}});
+    }
+    DropOrphans();
+  }
+  for (const Question& question : Questions()) {
+    Answers& answers = answers_[question.target()];
+    if (std::string now = Answer(question); now != answers.rbegin()->second) answers[index] = std::move(now);
+  }
+  return real::ResponseOf({});
+}
+
+template <class Record>
+bool ConsulModel::Write(Verb verb, std::map<std::string, Record>& table, Record record) {
+  const std::string key = real::KeyOf(record);
+  if (verb == Verb::kDelete) {
+    if (table.erase(key) != 0) state_.changed_at = index_;
+    return true;
+  }
+  CHECK(verb == Verb::kSet) << "the model does not know verb " << static_cast<int>(verb);
+  Record& kept = table[key];
+  record.create_index = kept.create_index == 0 ? index_ : kept.create_index;
+  record.modify_index = kept.modify_index;
+  if (real::Pack(record).bytes != real::Pack(kept).bytes) record.modify_index = state_.changed_at = index_;
+  kept = std::move(record);
+  return true;
+}
+
+bool ConsulModel::Run(const real::Operation& operation) {
+  const auto& [verb, record] = operation;
+  if (const auto entry = real::Unpack<real::Entry>(record)) return Run(verb, *entry);
+  if (const auto session = real::Unpack<real::Session>(record)) return Run(verb, *session);
+  if (const auto check = real::Unpack<real::Check>(record)) return Run(verb, *check);
+  if (const auto node = real::Unpack<real::Node>(record)) return Write(verb, state_.nodes, *node);
+  if (const auto service = real::Unpack<real::Service>(record)) return Write(verb, state_.services, *service);
+  const std::string timer = real::Unpack<real::Timer>(record).value_or(real::Timer()).name;
+  CHECK(!timer.empty()) << "the model does not know records of kind " << static_cast<int>(record.kind);
+  if (const std::string id = timer.substr(1); HasSession(id) && state_.ends_ns[id] <= now_ns_) End(id);
+  return true;
+}
+
+bool ConsulModel::Run(Verb verb, real::Entry entry) {
+  const real::Entry old = state_.keys.contains(entry.key) ? state_.keys[entry.key] : real::Entry();
+  const bool holds = old.session == entry.session;
+  switch (verb) {
+    case Verb::kCheckSession:
+      return holds;
+    case Verb::kDeleteTree:
+      if (std::erase_if(state_.keys, [&](const auto& row) { return row.first.starts_with(entry.key); }) != 0)
+        state_.changed_at = index_;
+      return true;
+    case Verb::kLock:
+      if (!HasSession(entry.session) || state_.delayed_until_ns[entry.key] > now_ns_) return false;
+      entry.lock_index = old.lock_index + (holds ? 0 : 1);
+      return (holds || old.session.empty()) && Write(Verb::kSet, state_.keys, entry);
+    case Verb::kUnlock:
+      entry.lock_index = old.lock_index;
+      entry.session.clear();
+      return holds && Write(Verb::kSet, state_.keys, entry);
+    case Verb::kCas:
+      return entry.modify_index == old.modify_index && Run(Verb::kSet, entry);
+    default:
+      entry.session = old.session;
+      return Write(verb, state_.keys, entry);
+  }
+}
+
+bool ConsulModel::Run(Verb verb, const real::Session& session) {
+  if (verb == Verb::kSet && !(MayLive(session) && Write(verb, state_.sessions, session))) return false;
+  if (!HasSession(session.id)) return true;
+  state_.ends_ns[session.id] = now_ns_ + 2 * state_.sessions[session.id].ttl_ns;
+  if (verb == Verb::kDelete) End(session.id);
+  return true;
+}
+
+bool ConsulModel::Run(Verb verb, real::Check check) {
+  check.service_name.clear();  // it follows from the id, whatever was sent
+  const bool orphan =
+      !check.service_id.empty() && !state_.services.contains(real::OnNode(check.node, check.service_id));
+  return !orphan && Write(verb, state_.checks, check);
+}
+
+bool ConsulModel::MayLive(const real::Session& session) const {
+  const auto good = [&](const std::string& id) {
+    const auto check = state_.checks.find(real::OnNode(session.node, id));
+    return check != state_.checks.end() && check->second.status != real::kCritical;
+  };
+  return state_.nodes.contains(session.node) && std::ranges::all_of(session.node_checks, good);
+}
+
+void ConsulModel::End(const std::string& id) {
+  const real::Session session = state_.sessions[id];
+  for (auto& [key, entry] : std::map(state_.keys)) {
+    if (std::exchange(entry.session, "") != id) continue;
+    state_.delayed_until_ns[key] = now_ns_ + session.lock_delay_ns;
+    Write(session.deletes ? Verb::kDelete : Verb::kSet, state_.keys, entry);
+  }
+  state_.ends_ns.erase(id);
+  Write(Verb::kDelete, state_.sessions, session);
+}
+
+void ConsulModel::DropOrphans() {
+  std::erase_if(state_.services, [this](const auto& row) { return !state_.nodes.contains(row.second.node); });
+  std::erase_if(state_.checks, [this](const auto& row) {
+    const real::Check& check = row.second;
+    return check.service_id.empty() ? !state_.nodes.contains(check.node)
+                                    : !state_.services.contains(real::OnNode(check.node, check.service_id));
+  });
+  for (const auto& [id, session] : std::map(state_.sessions)) {
+    if (!MayLive(session)) End(id);
+  }
+}
+
+std::string ConsulModel::Answer(const Question& question) const {
+  if (question.of == Question::Of::kService) return InstancesOf(question.name);
+  std::string words;
+  if (question.of == Question::Of::kSessions) {
+    for (const auto& [id, session] : state_.sessions) words += WordOf(id, session.modify_index);
+    return words;
+  }
+  for (const auto& [key, entry] : state_.keys) {
+    if (question.of == Question::Of::kKey ? key == question.name : key.starts_with(question.name))
+      words += WordOf(entry);
+  }
+  return words;
+}
+
+std::string ConsulModel::InstancesOf(const std::string& name) const {
+  std::string words;
+  for (const auto& [place, service] : state_.services) {
+    if (service.name != name) continue;
+    words += WordOf(service.node, state_.nodes.at(service.node).modify_index);
+    words += WordOf(service.id, service.modify_index);
+    for (const std::string& owner : {std::string(), service.id}) {
+      for (const auto& [key, check] : state_.checks) {
+        if (check.node == service.node && check.service_id == owner) words += WordOf(check.status, check.modify_index);
+      }
+    }
+  }
+  return words;
+}
+
+}  // namespace quorate::sim::consul

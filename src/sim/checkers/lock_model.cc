@@ -1,0 +1,187 @@
+#include "sim/checkers/lock_model.h"
+
+#include <algorithm>
+
+#include "coord/lock/fencing.h"
+#include "sim/checkers/model.h"
+#include "sim/core/scheduler.h"
+
+namespace quorate::sim {
+
+using coord::LockMode;
+using coord::LocksChanged;
+using coord::Ticket;
+using coord::TicketState;
+
+Result<TicketState> LockModel::Run(const coord::AcquireLock& acquire) {
+  if (const Ticket* first = Find({acquire.lock, acquire.session, 0, acquire.call})) return TicketState{{}, {*first}};
+  const bool own = acquire.ttl_ms != 0;
+  if (!own && !model_.leases_.contains(acquire.session)) return Status::NotFound("");
+  if (acquire.call != 0 && !calls_.insert({acquire.session, acquire.call}).second) return Status::NotFound("");
+  Ticket ticket;
+  ticket.id = static_cast<coord::TicketId>(model_.revision_ + 1);
+  ticket.lock = acquire.lock;
+  ticket.session = acquire.session;
+  ticket.own_session = own;
+  ticket.call = acquire.call;
+  ticket.mode = acquire.mode;
+  ticket.places = acquire.places;
+  if (acquire.wait_ms != 0) ticket.wait_until_ns = model_.time_ns_ + acquire.wait_ms * kMillisecond;
+  if (acquire.no_wait && !IsNext(ticket)) return TicketState{{StatusCode::kAlreadyExists, ""}, {}};
+  const SessionId session(static_cast<std::uint64_t>(acquire.session));
+  if (own) RETURN_IF_ERROR(model_.Run(coord::OpenSessionRequest{session, acquire.ttl_ms}).status);
+  ++model_.revision_;
+  if (IsNext(ticket)) Grant(&ticket, ++model_.revision_);
+  tickets_[ticket.id] = ticket;
+  return TicketState{{}, {ticket}};
+}
+
+Result<TicketState> LockModel::Run(const coord::RenewLock& renew) {
+  const Ticket* ticket = Find(renew.of);
+  if (ticket == nullptr) return Status::NotFound("");
+  model_.Prolong(ticket->session);
+  return TicketState{{}, {*ticket}};
+}
+
+Result<LocksChanged> LockModel::Run(const coord::ReleaseLock& release) {
+  const Ticket* ticket = Find(release.of);
+  if (ticket == nullptr) {
+    calls_.insert({release.of.session, release.of.call});
+    return LocksChanged{0};
+  }
+  if (ticket->session != release.of.session) return Status(StatusCode::kPermissionDenied, "");
+  End(ticket->id);
+  return LocksChanged{1};
+}
+
+Result<LocksChanged> LockModel::Run(const coord::BreakLock& take) {
+  LocksChanged changed;
+  for (const auto& [id, ticket] : std::map(tickets_)) {
+    if (ticket.lock != take.lock || (take.ticket == 0 ? ticket.token == 0 : take.ticket != id)) continue;
+    End(id);
+    broken_.insert(id);
+    ++changed.count;
+  }
+  return changed;
+}
+
+Result<LocksChanged> LockModel::Run(const coord::AddGuard& add) {
+  return LocksChanged{guards_.insert({add.lock, add.prefix}).second ? 1U : 0U};
+}
+Result<LocksChanged> LockModel::Run(const coord::RemoveGuard& remove) {
+  return LocksChanged{guards_.erase({remove.lock, remove.prefix})};
+}
+
+Result<LocksChanged> LockModel::Run(const coord::EndWaits&) {
+  const std::size_t before = tickets_.size();
+  for (const auto& [id, ticket] : std::map(tickets_)) {
+    if (HasWaitedEnough(ticket)) End(id);
+  }
+  return LocksChanged{before - tickets_.size()};
+}
+
+Result<LocksChanged> LockModel::Run(const coord::EndDeadlock& end) {
+  for (std::size_t at = 0; at < end.cycle.size(); ++at) {
+    if (!tickets_.contains(end.cycle[at]) || (at % 2 == 0 && TokenOf(end.cycle[at]) != 0)) return LocksChanged{0};
+  }
+  End(end.cycle.front());
+  return LocksChanged{1};
+}
+
+void LockModel::Settle() {
+  std::erase_if(tickets_, [this](const auto& one) { return !model_.leases_.contains(one.second.session); });
+  std::erase_if(calls_, [this](const auto& call) { return !model_.leases_.contains(call.first); });
+  std::set<std::pair<std::string, coord::TicketId>> waiters;
+  for (const auto& [id, ticket] : tickets_) {
+    if (ticket.token == 0) waiters.insert({ticket.lock, id});
+  }
+  std::string granted;  // the lock that was last
+  for (const auto& [lock, id] : waiters) {
+    Ticket& waiter = tickets_.at(id);
+    if (!IsNext(waiter)) continue;
+    if (HasWaitedEnough(waiter) || model_.leases_.at(waiter.session).deadline_ns <= model_.time_ns_) {
+      End(id);
+      continue;
+    }
+    if (std::exchange(granted, lock) != lock || waiter.mode != LockMode::kShared) ++model_.revision_;
+    Grant(&waiter, model_.revision_);
+  }
+}
+
+bool LockModel::IsNext(const Ticket& waiter) const {
+  std::uint32_t before = 0;
+  for (const auto& [id, other] : tickets_) {
+    if (other.lock != waiter.lock || id >= waiter.id) continue;
+    if (other.token == 0 || other.mode != waiter.mode) return false;
+    ++before;
+  }
+  return waiter.mode == LockMode::kShared || before < (waiter.mode == LockMode::kExclusive ? 1 : waiter.places);
+}
+
+bool LockModel::HasWaitedEnough(const Ticket& ticket) const {
+  return ticket.token == 0 && ticket.wait_until_ns != 0 && ticket.wait_until_ns <= model_.time_ns_;
+}
+
+void LockModel::Grant(Ticket* ticket, Revision token) {
+  ticket->token = tokens_[ticket->id] = token;
+  if (ticket->own_session) model_.Prolong(ticket->session);
+}
+
+void LockModel::End(coord::TicketId id) {
+  const Ticket ended = tickets_.extract(id).mapped();
+  if (ended.own_session && model_.leases_.at(ended.session).keys.empty()) model_.leases_.erase(ended.session);
+}
+
+const Ticket* LockModel::Find(const coord::TicketName& name) const {
+  for (const auto& [id, ticket] : tickets_) {
+    const bool by_call =
+        name.ticket == 0 && name.call != 0 && ticket.session == name.session && ticket.call == name.call;
+    if (by_call || id == name.ticket) return &ticket;
+  }
+  return nullptr;
+}
+
+Revision LockModel::TokenOf(coord::TicketId ticket) const {
+  return tokens_.contains(ticket) ? tokens_.at(ticket) : 0;
+}
+
+std::optional<coord::Fence> LockModel::FenceOf(const coord::Compare& compare) {
+  if (!compare.key.starts_with(coord::kFenceKeyPrefix)) return std::nullopt;
+  return coord::Fence{0, compare.key.substr(coord::kFenceKeyPrefix.size()), compare.number};
+}
+
+std::vector<coord::Fence> LockModel::FencesOf(std::int64_t session) const {
+  std::vector<coord::Fence> fences;
+  for (const auto& [id, ticket] : tickets_) {
+    if (ticket.session == session) fences.push_back({0, ticket.lock, ticket.token});
+  }
+  return fences;
+}
+
+const Ticket* LockModel::HolderOf(const coord::Fence& fence) const {
+  for (const auto& [id, ticket] : tickets_) {
+    if (ticket.token != 0 && ticket.token == fence.granted && (fence.lock.empty() || fence.lock == ticket.lock))
+      return &ticket;
+  }
+  return nullptr;
+}
+
+bool LockModel::MayWrite(const coord::Envelope& envelope, std::vector<coord::Fence> shown, const std::string& key,
+                         const std::string& end) const {
+  for (const coord::Fence& fence : envelope.fences) {
+    if (HolderOf(fence) == nullptr) return false;
+    shown.push_back(fence);
+  }
+  std::set<std::string> held;
+  for (const coord::Fence& fence : shown) {
+    const Ticket* holder = HolderOf(fence);
+    if (holder != nullptr && holder->mode != LockMode::kShared) held.insert(holder->lock);
+  }
+  return envelope.force || std::all_of(guards_.begin(), guards_.end(), [&](const auto& guard) {
+           const std::string& first = std::max(key, guard.second);  // that may be in both
+           const bool in_range = end.empty() ? first == key : first < end || end == std::string(1, '\0');
+           return !in_range || !first.starts_with(guard.second) || held.contains(guard.first);
+         });
+}
+
+}  // namespace quorate::sim

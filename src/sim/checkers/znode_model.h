@@ -1,0 +1,76 @@
+// ZnodeModel: what znodes must do, written the simplest way: every version of every znode with its whole Stat, every
+// event, every write of every session. It shares no code with coord/znode, and knows neither ACLs nor quotas.
+//
+// Owned by Model, whose revisions, time and sessions it uses; read by the clients' checkers. Thread rule: one thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coord/znode/feed.h"
+#include "sim/checkers/model.h"
+
+namespace quorate::sim::zookeeper {
+
+using EventType = coord::ZnodeEvent::Type;
+using Event = std::pair<EventType, std::string>;
+
+class ZnodeModel {
+ public:
+  struct Node {
+    std::string data;
+    coord::ZnodeStat stat;
+    std::set<std::string> children;
+    std::uint64_t children_ever = 0;
+    coord::Lifetime lifetime = coord::Lifetime::kPersistent;
+    std::uint64_t ttl_ms = 0, written_ms = 0;
+  };
+  struct Write {
+    std::vector<coord::ZnodeOp> ops;
+    coord::ZnodesWritten written;
+    Revision before = 0, after = 0;
+  };
+
+  explicit ZnodeModel(Model& model);
+
+  Result<coord::ZnodesWritten> Run(const coord::WriteZnodes& write);
+  Result<coord::ZnodeSessionAttached> Run(const coord::OpenZnodeSession& open);
+  Result<coord::ZnodeSessionAttached> Run(const coord::AttachZnodeSession& attach);
+  Result<coord::ZnodesChanged> Run(const coord::ReapZnodes& reap);
+  // Nobody in the simulator proposes these.
+  static Result<coord::ZnodesChanged> Run(const coord::SetZnodeConfig&) { return Status::Internal(""); }
+  static Result<coord::ZnodesChanged> Run(const coord::ImportZnodes&) { return Status::Internal(""); }
+  // After each command: the ephemerals go of the sessions that it has ended.
+  void Settle(const coord::CommandBody& body);
+
+  const Node* At(const std::string& path, Revision zxid) const;  // null: there was none
+  std::vector<std::string> EphemeralsOf(SessionId session, Revision zxid) const;
+  std::vector<Event> EventsIn(Revision after, Revision until) const;
+  bool WasOpened(SessionId session) const { return writes_.contains(session); }
+  const std::vector<Write>& WritesOf(SessionId session) const { return writes_.at(session); }
+
+ private:
+  coord::ZnodeCode Perform(const coord::ZnodeOp& op, coord::ZnodeResult* result);
+  coord::ZnodeCode Create(const coord::ZnodeOp& op, coord::ZnodeResult* result);
+  void Remove(const std::string& path);
+  void Fill(Node* node, const std::string& data) const;
+  void CountChild(const std::string& path, bool comes);
+  void EndIfGone(SessionId session);
+  // What the open command does stands under the next zxid.
+  Revision next() const { return model_.revision() + 1; }
+  Node& Change(const std::string& path);
+  void Commit();
+  void Undo();
+
+  Model& model_;
+  std::map<std::string, std::map<Revision, std::optional<Node>>> versions_;
+  std::multimap<Revision, Event> events_;
+  std::map<SessionId, std::vector<Write>> writes_;
+};
+
+}  // namespace quorate::sim::zookeeper

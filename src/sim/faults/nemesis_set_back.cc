@@ -1,0 +1,41 @@
+// A member that is set back: the disks that it had some seconds ago come back at a crash, as those of a virtual machine
+// do. It has forgotten votes, promises and acknowledgements; what the others remember has to keep it out.
+#include <algorithm>
+#include <utility>
+
+#include "sim/faults/nemesis.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::uint64_t kAgeMaxNs = 12 * kSecond;
+constexpr std::uint64_t kWaitNs = 20 * kSecond;
+constexpr std::uint64_t kPollMaxNs = 400 * kMillisecond;
+
+}  // namespace
+
+void Nemesis::SetBack() {
+  Member* victim = Victim();
+  if (victim == nullptr || victim->standing() != Standing::kMember) return Count(false);
+  auto image = std::make_shared<const Member::Image>(victim->TakeImage());
+  After(random_.Below(kAgeMaxNs), [this, victim, image = std::move(image)] {
+    SetBackWhenKnown(*victim, image, cluster_.scheduler().now() + kWaitNs);
+  });
+}
+
+// Each of the others has noted since then that it was further. So whoever of them crashes, those who live remember.
+void Nemesis::SetBackWhenKnown(Member& victim, std::shared_ptr<const Member::Image> image, std::uint64_t until_ns) {
+  if (stopped_ || cluster_.scheduler().now() > until_ns || victim.standing() != Standing::kMember) return;
+  const std::vector<Member*> present = Present();
+  const bool known = std::all_of(present.begin(), present.end(), [&](const Member* member) {
+    return member == &victim || cluster_.lives()->Knows(member->id(), victim.id(), image->position);
+  });
+  if (known && Whole()) {
+    cluster_.Crash(victim, Exit::kProcess, DrawSurvival());
+    return victim.SetBack(*image);
+  }
+  After(random_.Below(kPollMaxNs),
+        [this, &victim, image = std::move(image), until_ns] { SetBackWhenKnown(victim, image, until_ns); });
+}
+
+}  // namespace quorate::sim

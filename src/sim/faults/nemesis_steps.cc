@@ -1,0 +1,50 @@
+// Recovery by halves: room on a disk, links and the speed of flushing that come back in steps. What goes on when a
+// part of them is back must also go on when the rest is.
+#include "sim/faults/nemesis.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::uint64_t kRoomMax = 12 << 10;
+
+}  // namespace
+
+void Nemesis::RefillDisk() {
+  Member* victim = Victim();
+  if (victim == nullptr) return;
+  victim->LimitDisk(0);
+  std::uint64_t at = 0;
+  for (std::uint64_t steps = random_.Between(2, 8); steps > 0; --steps) {
+    at += random_.Below(kSecond);
+    After(at, [this, victim, room = random_.Below(kRoomMax)] {
+      if (!stopped_) victim->LimitDisk(room);
+    });
+  }
+  After(at + random_.Below(kSecond), [victim] { victim->UnlimitDisk(); });
+}
+
+// A member that nobody hears, and that hears nobody; then one direction after the other is good again.
+void Nemesis::MendLinks() {
+  const Member* victim = Victim();
+  if (victim == nullptr) return;
+  for (const Member* member : Present()) {
+    if (member == victim) continue;
+    CutFor({{member->id(), victim->id()}}, random_.Between(300 * kMillisecond, 6 * kSecond));
+    CutFor({{victim->id(), member->id()}}, random_.Between(300 * kMillisecond, 6 * kSecond));
+  }
+}
+
+void Nemesis::EaseFlush() {
+  Member* victim = Victim();
+  if (victim == nullptr) return;
+  std::uint64_t at = 0;
+  for (std::uint64_t slow = random_.Between(kSecond, 3 * kSecond); slow > kMillisecond; slow /= 3) {
+    After(at, [this, victim, slow] {
+      if (!stopped_) victim->set_slow_flush(slow);
+    });
+    at += random_.Below(kSecond);
+  }
+  After(at, [victim] { victim->set_slow_flush(0); });
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,80 @@
+#include "sim/workloads/consul/clients.h"
+
+#include <string>
+#include <vector>
+
+#include "sim/core/history.h"
+
+namespace quorate::sim::consul {
+namespace {
+
+constexpr std::uint64_t kThinkNsMax = 150 * kMillisecond;
+constexpr std::uint64_t kAnswersOfClientMin = 30;  // on average; a run with fewer proves nothing
+
+std::string Field(const std::string& name, const std::string& text) {
+  return '"' + name + "\":\"" + text + '"';
+}
+
+}  // namespace
+
+Clients::Clients(std::uint64_t seed, const Scenario& scenario, Cluster& cluster)
+    : cluster_(cluster),
+      random_(SeededRandom::ForPurpose(seed, "consul")),
+      count_(random_.Between(scenario.consul.low, scenario.consul.high)),
+      ports_(seed, cluster) {}
+
+void Clients::Start() {
+  for (std::uint64_t client = 0; client < count_; ++client) Turn(client);
+}
+
+void Clients::Turn(std::uint64_t client) {
+  cluster_.scheduler().After(random_.Below(kThinkNsMax), kSimulator, [this, client] {
+    if (stopped_) return;
+    Turn(client);
+    const std::uint64_t draw = random_.Below(100);
+    if (draw < 4) return WriteKey();
+    if (draw < 9) return WriteCatalog();
+    if (draw < 50) return holders_.Act(client);
+    readers_.Read();
+  });
+}
+
+void Clients::WriteKey() {
+  const std::string key = Numbered("kv/data/", random_.Below(3)), value = Numbered("v", random_.Below(2));
+  ports_.Ask(random_.Pick(std::vector<net::HttpRequest>{{"PUT", key, value},
+                                                        {"PUT", key + "?cas=0", value},
+                                                        {"PUT", "kv/lock/0", value},
+                                                        {"DELETE", key, ""},
+                                                        {"DELETE", "kv/data/?recurse", ""}}));
+}
+
+void Clients::WriteCatalog() {
+  const std::string service = Numbered("service", random_.Below(2)), check = Numbered("check", random_.Below(2));
+  std::string body = "{" + Field("Node", Numbered("host", random_.Below(2)));
+  if (random_.Chance(300)) {
+    if (random_.Chance(800))
+      body += "," + (random_.Chance(700) ? Field("ServiceID", service) : Field("CheckID", check));
+    return ports_.Ask({"PUT", "catalog/deregister", body + "}"});
+  }
+  body += "," + Field("Address", random_.Chance(800) ? "192.0.2.1" : "192.0.2.2");
+  if (random_.Chance(500)) body += R"(,"Service":{)" + Field("Service", service) + "}";
+  body +=
+      R"(,"Check":{)" + Field("CheckID", check) + "," + Field("Status", random_.Chance(750) ? "passing" : "critical");
+  if (random_.Chance(400)) body += "," + Field("ServiceID", service);
+  ports_.Ask({"PUT", "catalog/register", body + "}}"});
+}
+
+bool Clients::HaveDoneEnough() const {
+  return count_ == 0 || (readers_.answers() >= kAnswersOfClientMin * count_ && holders_.grants() != 0);
+}
+
+void Clients::Judge() {
+  Monitor& monitor = cluster_.monitor();
+  if (monitor.model().consul().HasSessions())
+    monitor.Report("consul-session", "a session is still there long after its time in a healed cluster");
+  if (HaveDoneEnough()) return;
+  monitor.Report("effort", Numbered("Consul's clients got ", readers_.answers()) +
+                               Numbered(" answers and ", holders_.grants()) + " locks");
+}
+
+}  // namespace quorate::sim::consul

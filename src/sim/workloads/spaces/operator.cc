@@ -1,0 +1,142 @@
+#include "sim/workloads/spaces/operator.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "sim/world/fleet_life.h"
+
+namespace quorate::sim {
+namespace {
+
+// A damaged voter may already be loading a snapshot, and another voter's commit index may be stale. Both pass sooner.
+constexpr std::uint64_t kStuckNs = 15 * kSecond;
+
+void Whatever(const Status&) {}  // an operator may be refused, or not answered: the table says what holds
+
+std::string NodeName(ReplicaId node_or_copy) {
+  return Numbered("n", coord::SeatOf(node_or_copy).value);
+}
+
+Member& NodeOf(Cluster& cluster, ReplicaId replica) {
+  return cluster.member(ReplicaId(coord::SeatOf(replica).value));
+}
+
+bool IsRemoved(Cluster& cluster, ReplicaId replica) {
+  return NodeOf(cluster, replica).standing() >= Standing::kRemoved;
+}
+
+std::optional<replica::GroupStatus> StatusOf(Cluster& cluster, GroupId group, ReplicaId replica) {
+  Member& node = NodeOf(cluster, replica);
+  const fleet::Copy* copy = node.running() ? node.spaces().fleet().copies().Find(group) : nullptr;
+  if (copy == nullptr || copy->spec().self != replica) return std::nullopt;
+  return copy->HostOfAHaltedNode().group().status();
+}
+
+// Returns whether `voter` has a damaged keyspace, and all remaining voters seem to be behind the start of its log.
+bool CannotBeRebuilt(Cluster& cluster, GroupId group, ReplicaId voter, const std::vector<ReplicaId>& voters) {
+  const std::optional<replica::GroupStatus> damaged = StatusOf(cluster, group, voter);
+  if (!damaged || !damaged->installing || !NodeOf(cluster, voter).damaged()) return false;
+  return std::ranges::all_of(voters, [&](ReplicaId other) {
+    if (other == voter || IsRemoved(cluster, other)) return true;
+    const std::optional<replica::GroupStatus> status = StatusOf(cluster, group, other);
+    return status && status->commit.Next() < damaged->log_first;
+  });
+}
+
+}  // namespace
+
+void Operator::Turn() {
+  Member& member = *random_.Pick(cluster_.WithStanding(Standing::kMember));
+  if (member.running()) member.executor().Post([this, &member] { Act(member.spaces().fleet().admin()); });
+  cluster_.scheduler().After(random_.Chance(300) ? 0 : random_.Below(2 * kSecond), kSimulator, [this] { Turn(); });
+}
+
+bool Operator::IsLost(const SpaceMonitors::Watched& space) const {
+  const auto stuck = stuck_since_ns_.find(space.row.group);
+  if (stuck != stuck_since_ns_.end() && cluster_.scheduler().now() - stuck->second >= kStuckNs) return true;
+  return LacksMajority(space, /*count_damaged=*/false);
+}
+
+// By what is decided, and by what any copy takes to be in force.
+bool Operator::LacksMajority(const SpaceMonitors::Watched& space, bool count_damaged) const {
+  const auto lost = [&](const std::vector<ReplicaId>& voters) {
+    const auto is_removed = [this](ReplicaId voter) { return IsRemoved(cluster_, voter); };
+    const auto gone = std::ranges::count_if(voters, [&](ReplicaId voter) {
+      return is_removed(voter) || (count_damaged && CannotBeRebuilt(cluster_, space.row.group, voter, voters));
+    });
+    return std::ranges::any_of(voters, is_removed) && 2 * gone >= std::ssize(voters);
+  };
+  std::vector<consensus::Membership> views{space.monitor->members()};
+  for (Member* member : cluster_.WithStanding(Standing::kMember)) {
+    const fleet::Copy* copy = member->running() ? member->spaces().fleet().copies().Find(space.row.group) : nullptr;
+    if (copy != nullptr && copy->votes()) views.push_back(copy->HostOfAHaltedNode().group().membership());
+  }
+  return std::ranges::any_of(views, [&](const auto& view) { return lost(view.voters) || lost(view.outgoing); });
+}
+
+std::uint32_t Operator::DrawCopies() {
+  return random_.Pick(std::vector<std::uint32_t>{1, 2, 3, 3, 3, 3, 3, 4});
+}
+
+void Operator::Act(fleet::Admin& admin) {
+  std::map<std::string, const coord::Space*> listed;
+  for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
+    if (!space.listed) continue;
+    listed[space.row.name] = &space.row;
+    if (LacksMajority(space, /*count_damaged=*/true)) {
+      stuck_since_ns_.try_emplace(group, cluster_.scheduler().now());
+    } else {
+      stuck_since_ns_.erase(group);
+    }
+    if (space.row.phase != coord::Space::Phase::kForced && IsLost(space)) admin.Delete(space.row.name, true, Whatever);
+    MoveOffLeavingNodes(admin, space.row);
+  }
+  if (stopped_) return;
+  for (std::uint64_t number = 1; number <= options_.spaces; ++number) {
+    coord::Space asked;
+    asked.name = Numbered("s", number);
+    if (listed.contains(asked.name)) continue;
+    asked.protocol = consensus::kProtocols[random_.Below(std::size(consensus::kProtocols))];
+    asked.copies = DrawCopies();
+    admin.Create(std::move(asked), [](const Result<GroupId>&) {});
+  }
+  const auto chosen = listed.find(Numbered("s", random_.Between(1, options_.spaces)));
+  if (chosen != listed.end()) Change(admin, *chosen->second);
+}
+
+void Operator::MoveOffLeavingNodes(fleet::Admin& admin, const coord::Space& space) {
+  if (space.wanted.size() >= 3) return;  // It keeps a majority without any one node.
+  for (const ReplicaId node : leaving_) {
+    if (IsRemoved(cluster_, node) || !coord::CopyOn(node, space.wanted)) continue;
+    const ReplicaId target = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
+    admin.MoveCopy(space.name, NodeName(node), NodeName(target), Whatever);
+  }
+}
+
+void Operator::Change(fleet::Admin& admin, const coord::Space& space) {
+  if (space.wanted.empty()) return;
+  const std::string holder = NodeName(random_.Pick(space.wanted));
+  const ReplicaId node = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
+  const std::uint64_t draw = random_.Below(100);
+  if (draw < 55) return admin.MoveCopy(space.name, holder, NodeName(node), Whatever);
+  if (draw < 70) return admin.MoveLeader(space.name, holder, Whatever);
+  if (draw < 80) {
+    const auto resize = [copies = DrawCopies()](coord::Space& row) {
+      row.copies = copies;
+      return Status();
+    };
+    return admin.Update(space.name, resize, Whatever);
+  }
+  if (draw < 85) return admin.Drain(node, true, Whatever);
+  if (draw < 95) {
+    const auto set = [after_ms = random_.Between(500, 5'000)](coord::FleetPolicy& policy, const fleet::Nodes&) {
+      policy.replace_after_ms = after_ms;
+      policy.draining.clear();
+      return Status();
+    };
+    return admin.SetPolicy(set, Whatever);
+  }
+  if (options_.deletes) admin.Delete(space.name, random_.Chance(250), Whatever);
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,32 @@
+// Bank: transfers between accounts in the spaces s1 to s3 and `default`, by both commit protocols. Their sum is 0 for
+// every reader (`bank`), and in every backup that reads one space after the other behind the gate (`backup`).
+//
+// Owned by across::Clients. Thread rule: one thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "sim/workloads/txn/callers.h"
+
+namespace quorate::sim::across {
+
+class Bank {
+ public:
+  static constexpr std::size_t kSpaces = 3;  // beside `default`
+  explicit Bank(Callers& callers) : callers_(callers) {}
+
+  void Audit(const Told& told);
+  void Transfer(const Then& then);
+  void BackUp();
+
+ private:
+  std::vector<txn::Part> Reads() const;  // of all accounts; empty: its spaces are not there yet
+  void Book(const txn::PartAnswer& seen, std::int64_t amount, txn::Part* part);
+  void Pin(const fleet::Gate& gate, std::size_t space, std::int64_t sum);
+
+  Callers& callers_;
+};
+
+}  // namespace quorate::sim::across

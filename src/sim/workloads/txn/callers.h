@@ -1,0 +1,48 @@
+// Callers: how the clients of transactions reach the fleet: at any node, and in each of the ways that there are.
+//
+// Owned by across::Clients. Thread rule: one thread. Nobody is answered whose node dies.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "sim/world/cluster.h"
+#include "spaces/txn/transactions.h"
+
+namespace quorate::sim::across {
+
+using Then = std::function<void()>;
+using Told = std::function<void(const Result<txn::TransactionAnswer>&)>;
+
+class Callers {
+ public:
+  Callers(std::uint64_t seed, bool classic, Cluster& simulated)
+      : cluster(simulated), random(SeededRandom::ForPurpose(seed, "transactions")), classic_(classic) {}
+
+  std::vector<txn::Part> Spaces() const;  // an empty part for each that serves, by name
+  void AtAnyNode(std::function<void(Member&)> task);
+  void Within(std::uint64_t most_ns, Then task) {
+    cluster.scheduler().After(random.Below(most_ns), kSimulator, std::move(task));
+  }
+  std::string NewId();
+
+  void Run(txn::Transaction transaction, const Told& told);
+  void Plainly(const txn::Part& part, const Told& told);  // as etcd's clients do
+  // As a program with databases does, which may die between any two calls. `in_default` goes with the decision.
+  void UnderRecord(const txn::Transaction& transaction, const Told& told, const coord::TxnRequest& in_default = {});
+  void AskLedger(const txn::StoreTransaction& asked, coord::TxnRequest program,
+                 const std::function<void(bool written)>& then);
+
+  Cluster& cluster;
+  SeededRandom random;
+
+ private:
+  const bool classic_;
+  // In some runs, nodes also acquire `default` first, as they do while the cluster's feature level rises.
+  const std::uint64_t default_first_permille_ = random.Chance(300) ? 500 : 0;
+  std::uint64_t ids_ = 0;
+  std::uint64_t wall_ms_ = 0;  // of the node that was asked last
+};
+
+}  // namespace quorate::sim::across

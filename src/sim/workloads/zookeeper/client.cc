@@ -1,0 +1,130 @@
+#include "sim/workloads/zookeeper/client.h"
+
+#include <utility>
+
+namespace quorate::sim::zookeeper {
+namespace {
+
+constexpr std::uint64_t kTurnMaxNs = 200 * kMillisecond;
+constexpr std::size_t kUnansweredMax = 12;
+
+}  // namespace
+
+void Client::Start() {
+  BeginSession();
+  Turn();
+}
+
+void Client::BeginSession() {
+  session_ = std::make_unique<SessionChecker>(cluster_.monitor().model());
+  password_.clear();
+  lasting_watch_ = {.op = Op::kAddWatch, .path = DrawPath(random_), .recursive = random_.Chance(500)};
+}
+
+void Client::Turn() {
+  cluster_.scheduler().After(random_.Below(kTurnMaxNs), kSimulator, [this] {
+    if (done()) return;
+    if (stopping_ || now() >= silent_until_ns_) Act();
+    Turn();
+  });
+}
+
+void Client::Act() {
+  if (state_ == State::kApart || now() > heard_ns_ + timeout_ns_ * 2 / 3) return Connect();
+  if (state_ != State::kServed) {
+    if (random_.Chance(50)) Connect();  // two members may then take the session up at once
+    return;
+  }
+  if (stopping_ || random_.Chance(5)) {
+    Send({Op::kSync, "/"});
+    Send({Op::kCloseSession});
+    state_ = State::kClosing;
+    return;
+  }
+  for (auto left = random_.Between(1, 4); left > 0 && session_->unanswered() < kUnansweredMax; --left) Send(Draw());
+  if (random_.Chance(25)) Connect();
+  if (random_.Chance(5)) silent_until_ns_ = now() + random_.Between(timeout_ns_ / 2, timeout_ns_ * 3 / 2);
+}
+
+// Also to members that are not yet, or no longer, of the cluster.
+void Client::Connect() {
+  Disconnect();
+  std::vector<Member*> running;
+  for (const auto& member : cluster_.members()) {
+    if (member->running() && !member->set_back()) running.push_back(member.get());
+  }
+  if (running.empty()) return;
+  member_ = random_.Pick(running)->id();
+  socket_ = ports_.Connect(cluster_.member(member_),
+                           {[this](std::string_view frame) { OnFrame(frame); }, [this] { Disconnect(); }});
+  state_ = State::kGreeting;
+  heard_ns_ = now();
+  timeout_ns_ = random_.Between(2'000, 5'000) * kMillisecond;
+  write_permille_ = random_.Chance(300) ? 0 : random_.Between(200, 700);
+  std::string hello;
+  JuteWriter out(&hello);
+  out.Int(0).Long(session_->seen()).Count(timeout_ns_ / kMillisecond);
+  out.Long(static_cast<std::int64_t>(session_->id().value)).Buffer(password_).Bool(false);
+  session_->OnHello();
+  socket_->Send(hello);
+}
+
+void Client::Disconnect() {
+  if (socket_ == nullptr) return;
+  std::exchange(socket_, nullptr)->Close();
+  state_ = State::kApart;
+  Report(session_->OnDisconnected());
+}
+
+Request Client::Draw() {
+  const Model& model = cluster_.monitor().model();
+  if (random_.Chance(write_permille_)) return DrawWrite(random_, model);
+  if (random_.Chance(50)) return {Op::kPing};
+  if (random_.Chance(10)) return lasting_watch_;
+  Request read = DrawRead(random_, model);
+  if (read.path == lasting_watch_.path) read.watch = false;
+  if (read.op == Op::kSync && write_permille_ == 0) return {Op::kPing};  // it asks nothing that needs a leader
+  return read;
+}
+
+void Client::Send(Request request) {
+  request.xid = request.op == Op::kPing ? frontend::zookeeper::kPingXid : ++xid_;
+  std::string frame;
+  JuteWriter(&frame).Int(request.xid).Int(request.op);
+  frame += request.op == Op::kSetWatches2 ? session_->watches().BodyOfSetWatches(session_->seen()) : BodyOf(request);
+  socket_->Send(frame);
+  session_->OnSent(std::move(request));
+}
+
+void Client::OnFrame(std::string_view frame) {
+  if (cluster_.monitor().violated()) return;
+  heard_ns_ = now();
+  if (state_ == State::kGreeting) return OnGreeted(JuteReader(frame));
+  ++frames_;
+  Report(session_->OnFrame(frame, now()));
+  if (state_ != State::kClosing || session_->unanswered() > 0) return;
+  Disconnect();
+  BeginSession();
+  if (stopping_) state_ = State::kDone;
+}
+
+void Client::OnGreeted(JuteReader in) {
+  in.Int();             // the protocol's version
+  if (in.Int() == 0) {  // the time-out
+    Report(session_->OnExpired());
+    Disconnect();
+    return BeginSession();
+  }
+  Report(session_->OnWelcome(SessionId(static_cast<std::uint64_t>(in.Long())), timeout_ns_));
+  password_ = in.Text();
+  state_ = State::kServed;
+  Send({Op::kSetWatches2});
+}
+
+void Client::Report(Verdict verdict) {
+  if (!verdict) return;
+  cluster_.monitor().Report(verdict->checker, "session " + std::to_string(session_->id().value) + " at member " +
+                                                  std::to_string(member_.value) + ": " + verdict->message);
+}
+
+}  // namespace quorate::sim::zookeeper

@@ -1,0 +1,120 @@
+#include "sim/workloads/zookeeper/session_checker.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "sim/core/scheduler.h"
+
+namespace quorate::sim::zookeeper {
+namespace {
+
+// Of the time between two answers no more counts as served: the member may have stood still.
+constexpr std::uint64_t kServedGapMaxNs = 100 * kMillisecond;
+
+std::string InHex(std::string_view bytes) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text;
+  for (const unsigned char byte : bytes) text += {kDigits[byte / 16], kDigits[byte % 16]};
+  return text;
+}
+
+}  // namespace
+
+Verdict SessionChecker::OnWelcome(SessionId id, std::uint64_t timeout_ns) {
+  if (id_ && id != id_) return Violation{"zk-session", "it was silently given another session"};
+  if (!model_.znodes().WasOpened(id)) return Violation{"zk-session", "it was given a session that is in no log"};
+  if (ended_before_hello_) return Violation{"zk-session", "it was welcomed after its end"};
+  id_ = id;
+  timeout_ns_ = timeout_ns;
+  served_ns_ = 0;
+  return CheckUnanswered();
+}
+
+Verdict SessionChecker::OnExpired() {
+  if (!id_ || Deadline() != 0) return Violation{"zk-session", "it was called expired, and has not ended"};
+  return CheckUnanswered();
+}
+
+void SessionChecker::OnSent(Request request) {
+  request.sent_at = model_.revision();
+  unanswered_.push_back(std::move(request));
+}
+
+Verdict SessionChecker::OnFrame(std::string_view frame, std::uint64_t now_ns) {
+  JuteReader in(frame);
+  const std::int32_t xid = in.Int();
+  const Revision zxid = in.Long();
+  if (xid == frontend::zookeeper::kEventXid) {
+    in.Int();  // a code
+    const auto type = static_cast<EventType>(in.Int());
+    in.Int();  // the connection's state
+    watches_.OnEvent({type, std::string(in.Text())});
+    return std::nullopt;
+  }
+  if (unanswered_.empty() || xid != unanswered_.front().xid) {
+    return Violation{"zk-order", "request " + std::to_string(xid) + " was answered out of turn"};
+  }
+  const Request request = std::move(unanswered_.front());
+  unanswered_.pop_front();
+  if (Verdict wrong = CheckAnswer(request, zxid, in.rest())) return wrong;
+  if (Verdict wrong = watches_.OnAnswer(request, std::exchange(seen_, zxid), zxid)) return wrong;
+  return CheckRenewed(now_ns);
+}
+
+Verdict SessionChecker::CheckAnswer(const Request& request, Revision zxid, std::string_view answer) {
+  const auto wrong = [&](const char* checker, const std::string& how) {
+    return Violation{checker, Describe(request) + " was answered at zxid " + std::to_string(zxid) + ", " + how};
+  };
+  if (zxid < seen_) return wrong("zk-order", "after it had seen " + std::to_string(seen_));
+  if (zxid > model_.revision()) return wrong("zk-order", "which nobody has reached");
+  if (request.op == Op::kSync && zxid < request.sent_at) {
+    return wrong("zk-order", "a sync that was sent at " + std::to_string(request.sent_at));
+  }
+  if (request.op == Op::kCloseSession && Deadline() != 0) return wrong("zk-session", "and the session lives on");
+  std::string right;
+  if (request.ops.empty()) {
+    right = RightAnswer(request, model_.znodes(), id_, zxid);
+  } else {
+    const ZnodeModel::Write* write = TakeExecuted(request);
+    if (write == nullptr) return wrong("zk-order", "and is not the session's next write in the log");
+    if (write->after != zxid) return wrong("zk-order", "and executed at " + std::to_string(write->after));
+    if (write->before < seen_) return wrong("zk-order", "and an earlier request has seen it");
+    right = RightAnswer(request, write->written);
+  }
+  if (answer == right) return std::nullopt;
+  return wrong("zk-answer", "with " + InHex(answer) + "; right: " + InHex(right));
+}
+
+// A client needs the last third of its time-out to find another member.
+Verdict SessionChecker::CheckRenewed(std::uint64_t now_ns) {
+  served_ns_ += std::min(now_ns - std::exchange(answered_ns_, now_ns), kServedGapMaxNs);
+  if (std::exchange(deadline_ns_, Deadline()) != Deadline()) served_ns_ = 0;
+  if (served_ns_ <= timeout_ns_ * 2 / 3) return std::nullopt;
+  return Violation{"zk-session", "it was answered for " + std::to_string(served_ns_ / kMillisecond) +
+                                     " ms without a renewal, and its time-out is " +
+                                     std::to_string(timeout_ns_ / kMillisecond)};
+}
+
+// By now the fate is sealed of all that the former connection sent.
+Verdict SessionChecker::CheckUnanswered() {
+  for (const Request& request : std::exchange(unanswered_, {})) {
+    if (!request.ops.empty() && TakeExecuted(request) == nullptr) break;
+  }
+  const std::vector<ZnodeModel::Write>& writes = model_.znodes().WritesOf(id_);
+  if (executed_ == writes.size()) return std::nullopt;
+  return Violation{"zk-order", Describe(writes[executed_].ops) + " was executed out of turn"};
+}
+
+const ZnodeModel::Write* SessionChecker::TakeExecuted(const Request& write) {
+  const std::vector<ZnodeModel::Write>& writes = model_.znodes().WritesOf(id_);
+  if (executed_ == writes.size() || Describe(writes[executed_].ops) != Describe(write.ops)) return nullptr;
+  return &writes[executed_++];
+}
+
+std::uint64_t SessionChecker::Deadline() const {
+  const auto found = model_.leases().find(static_cast<std::int64_t>(id_.value));
+  return found == model_.leases().end() ? 0 : found->second.deadline_ns;
+}
+
+}  // namespace quorate::sim::zookeeper

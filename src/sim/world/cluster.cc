@@ -1,0 +1,192 @@
+#include "sim/world/cluster.h"
+
+#include <utility>
+
+#include "consensus/quorum/quorum.h"
+#include "sim/core/history.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::uint64_t kTellNs = 500 * kMillisecond;
+
+std::vector<ReplicaId> Ids(std::uint64_t count) {
+  std::vector<ReplicaId> ids;
+  for (std::uint64_t i = 1; i <= count; ++i) ids.emplace_back(i);
+  return ids;
+}
+
+}  // namespace
+
+Cluster::Cluster(const ClusterOptions& options)
+    : options_(options),
+      scheduler_(trace_),
+      monitor_(trace_, options.protocol, {Ids(options.members), {}, {}}, options.core.phase2_quorum),
+      random_(SeededRandom::ForPurpose(options.seed, "cluster")),
+      network_(scheduler_, SeededRandom::ForPurpose(options.seed, "network"), options.network, Ids(options.members),
+               trace_) {
+  if (options.lives) {
+    lives_.emplace([this](ReplicaId id) { OnRefused(id); },
+                   [this](ReplicaId id) {
+                     if (!member(id).set_back()) return;
+                     monitor_.Report("set-back", "member " + std::to_string(id.value) +
+                                                     " has forgotten what it promised, and is let in");
+                   });
+    network_.set_lives(&*lives_);
+    TellPositions();
+  }
+  members::MemberList first;
+  for (const ReplicaId id : Ids(options.members))
+    first.push_back({id, Numbered("n", id.value), {SimAddress(id, 0)}, {}, false});
+  for (const ReplicaId id : Ids(options.members)) {
+    Member& member = MakeMember(id, {Ids(options.members), {}, {}});
+    if (options.by_table) member.Learn(first, /*joins=*/false);
+  }
+  network_.set_tap([this](ReplicaId from, ReplicaId to, const Bytes& frame) { monitor_.OnSent(from, to, frame); });
+  scheduler_.set_after_task([this](ProcessId process) { AfterTask(process); });
+}
+
+// It was told that it has forgotten what it promised. It never runs under its id again, and is replaced.
+void Cluster::OnRefused(ReplicaId id) {
+  scheduler_.After(0, kSimulator, [this, &refused = member(id)] {
+    if (refused.standing() == Standing::kGone) return;
+    if (!refused.set_back()) {
+      monitor_.Report("set-back",
+                      "member " + std::to_string(refused.id().value) + " is refused, and was never set back");
+    }
+    Retire(refused);
+  });
+}
+
+// As TcpTransport does, also to those that are sent nothing; and notes are made.
+void Cluster::TellPositions() {
+  for (const auto& from : members_) {
+    for (const auto& to : members_) {
+      if (from == to || !network_.Hears(to->id(), from->id())) continue;
+      lives_->Told(to->id(), from->id(), lives_->PositionOf(from->id()));
+    }
+  }
+  lives_->Keep();
+  scheduler_.After(kTellNs, kSimulator, [this] { TellPositions(); });
+}
+
+Member& Cluster::MakeMember(ReplicaId id, consensus::Membership initial) {
+  MemberOptions member;
+  member.core = options_.core;
+  member.core.self = id;
+  member.core.initial = std::move(initial);
+  member.protocol = options_.protocol;
+  member.spaces = options_.spaces;
+  member.reactors = options_.reactors;
+  member.by_table = options_.by_table;
+  member.skew.rate_permille = random_.Between(1000 - options_.skew_permille_max, 1000 + options_.skew_permille_max);
+  member.skew.wall_offset_ns = static_cast<std::int64_t>(random_.Below(10 * kSecond));
+  member.seed = options_.seed;
+  member.storage = options_.storage;
+  member.storage.sync_max_ns = random_.Between(member.storage.sync_min_ns, options_.storage.sync_max_ns);
+  member.lives = lives();
+  member.knows_level = [this](ReplicaId other) { return this->member(other).level(); };
+  const bool first = members_.size() < options_.members;
+  if (first && options_.older_permille != 0 && random_.Chance(options_.older_permille)) --member.first_level;
+  members_.push_back(std::make_unique<Member>(std::move(member), scheduler_, network_, monitor_));
+  return *members_.back();
+}
+
+// As a server that joins (node/membership/join.cc) it is told who the others are now, and takes them for voters.
+Member& Cluster::AddMember() {
+  const ReplicaId id(members_.size() + 1);
+  network_.AddHost(id);
+  Member& member = MakeMember(id, {consensus::AllReplicas(monitor_.members()), {}, {}});
+  member.set_standing(Standing::kNew);
+  return member;
+}
+
+void Cluster::Retire(Member& member) {
+  if (member.running()) Crash(member, Exit::kProcess, env::Survival::kEverything);
+  member.set_standing(Standing::kGone);
+  network_.Forget(member.id());
+}
+
+std::vector<Member*> Cluster::WithStanding(Standing standing) const {
+  std::vector<Member*> found;
+  for (const auto& member : members_) {
+    if (member->standing() == standing) found.push_back(member.get());
+  }
+  return found;
+}
+
+Cluster::~Cluster() {
+  // Members refer to the scheduler and the network: they go first, and with them their tasks.
+  for (const auto& member : members_) member->Crash(Exit::kProcess, env::Survival::kEverything);
+}
+
+Member* Cluster::leader() {
+  Member* found = nullptr;
+  consensus::Ballot highest;
+  for (const auto& member : members_) {
+    if (!member->leads()) continue;
+    const consensus::Ballot ballot = member->group().status().leadership.ballot;
+    if (found == nullptr || ballot > highest) {
+      found = member.get();
+      highest = ballot;
+    }
+  }
+  return found;
+}
+
+void Cluster::StartAll() {
+  for (const auto& member : members_) {
+    scheduler_.After(random_.Below(100 * kMillisecond), kSimulator, [this, m = member.get()] { Restart(*m); });
+  }
+}
+
+void Cluster::Crash(Member& member, Exit how, env::Survival survival) {
+  if (!member.running()) return;
+  member.Crash(how, survival);
+  ++crashes_;
+  for (const auto& hook : crash_hooks_) hook(member.id());
+}
+
+void Cluster::Restart(Member& member) {
+  if (!member.knows_members()) return;
+  while (!member.running() && member.standing() != Standing::kGone && !monitor_.violated()) {
+    switch (member.Start()) {
+      case StartOutcome::kRunning:
+        return;
+      case StartOutcome::kPowerLost:
+        Crash(member, Exit::kHost, env::Survival::kTornSectors);
+        break;
+      case StartOutcome::kNoRoom:
+        member.Crash(Exit::kProcess, env::Survival::kEverything);
+        scheduler_.After(random_.Below(2 * kSecond), kSimulator, [this, &member] { Restart(member); });
+        return;
+      case StartOutcome::kDamaged:
+        Retire(member);
+        break;
+    }
+  }
+}
+
+bool Cluster::RunUntil(std::uint64_t time) {
+  return scheduler_.RunUntil(time, [this] { return monitor_.violated(); });
+}
+
+void Cluster::AfterTask(ProcessId process) {
+  for (const auto& member : members_) {
+    if (member->process() != process) continue;
+    member->CheckInvariants();
+    if (!member->lost_power() && !member->failed()) return;
+    // The member is on the stack no more, but other tasks of this moment must not see it run on.
+    scheduler_.Pause(process, kNever);
+    scheduler_.After(0, kSimulator, [this, m = member.get(), process] {
+      if (m->process() != process) return;
+      if (m->lost_power()) {
+        Crash(*m, Exit::kHost, env::Survival::kTornSectors);
+      } else {
+        Crash(*m, Exit::kProcess, env::Survival::kEverything);
+      }
+    });
+  }
+}
+
+}  // namespace quorate::sim

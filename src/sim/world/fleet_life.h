@@ -1,0 +1,64 @@
+// FleetLife: the spaces of one life of a member: all of fleet/ that the server runs, under the eyes of the monitors.
+//
+// Owned by Member. Thread rule: one thread.
+#pragma once
+
+#include <list>
+#include <map>
+#include <memory>
+
+#include "sim/world/lagging_reactor.h"
+#include "sim/world/member.h"
+#include "spaces/backends.h"
+#include "spaces/manager/fleet.h"
+#include "spaces/txn/transactions.h"
+#include "store/engine_memory/memory_store.h"
+
+namespace quorate::sim {
+
+class FleetLife final : private fleet::CopiesObserver {
+ public:
+  struct Parts {
+    host::NodeServices node;
+    host::GroupHost& first_group;
+    store::MemoryStorages& storages;
+    env::Random& random;
+    Monitor& monitor;
+    const Scheduler& scheduler;
+    std::uint64_t reactors = 0;
+  };
+  // `like`: what group 1 was started with.
+  FleetLife(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
+            store::MemoryEngineHooks hooks);
+  ~FleetLife() override { backends_.LendTo({}); }
+
+  // `whole`: nothing on the member's disks was damaged.
+  Status Open(bool whole);
+  fleet::Fleet& fleet() { return fleet_; }
+  fleet::Backends& spaces() { return backends_; }
+  fleet::Transactions& transactions() { return transactions_; }
+  coord::Backend& backend(GroupId space);
+  bool installing();  // any copy
+  void CheckInvariants();
+
+ private:
+  fleet::FleetOptions Options(const host::HostOptions& like, const StorageOptions& storage);
+  void OnCopyBegun(fleet::Copy& copy) override;
+  void OnApplied(fleet::Copy& copy) override;
+  void CheckNothingReleasedTooEarly(const fleet::Copy& copy) const;
+
+  const Parts parts_;
+  std::list<LaggingReactor> reactors_;
+  store::MemoryStore store_;
+  fleet::Fleet fleet_;
+  fleet::Backends backends_{fleet_};
+  fleet::Transactions transactions_{fleet_, backends_};
+  struct Asked {
+    std::shared_ptr<coord::Backend> space;
+    std::unique_ptr<coord::Backend> across;  // null: it is asked in place
+  };
+  std::map<GroupId, Asked> asked_;
+  bool open_ = false;
+};
+
+}  // namespace quorate::sim

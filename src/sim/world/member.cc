@@ -1,0 +1,479 @@
+#include "sim/world/member.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "replica/snapshot_directory.h"
+#include "sim/checkers/space_monitors.h"
+#include "sim/trace/recorder.h"
+#include "sim/world/fleet_life.h"
+#include "sim/world/observed_machine.h"
+#include "wal/log.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr ClusterId kCluster{0x51};
+constexpr std::uint64_t kUpgradePermille = 400;  // of the starts of a member whose build is an older one
+constexpr std::uint64_t kLeapBelow = 4;          // few, so that a start gets the number of another one at times
+
+constexpr char kLogDirectory[] = "wal";
+constexpr char kSegmentSuffix[] = ".segment";
+
+}  // namespace
+
+// The disk outlives its member's processes; what it completes is a task of the present one.
+class Member::DiskExecutor final : public env::Executor {
+ public:
+  void set_target(env::Executor* target) { target_ = target; }
+  void Post(std::function<void()> task) override {
+    if (target_ != nullptr) target_->Post(std::move(task));
+  }
+  env::TimerId After(std::uint64_t delay_ns, std::function<void()> task) override {
+    return target_ == nullptr ? 1 : target_->After(delay_ns, std::move(task));
+  }
+  void Cancel(env::TimerId timer) override {
+    if (target_ != nullptr) target_->Cancel(timer);
+  }
+
+ private:
+  env::Executor* target_ = nullptr;
+};
+
+struct Member::Life {
+  Life(Scheduler& scheduler, ProcessId p, ClockSkew skew)
+      : process(p), clock(scheduler, skew), executor(scheduler, p, skew) {}
+
+  ProcessId process;
+  SimClock clock;
+  SimExecutor executor;
+  std::unique_ptr<wal::Log> log;
+  env::PastStarts starts;
+  bool low_on_room = false;
+  std::unique_ptr<env::Transport> transport;
+  std::unique_ptr<store::MemoryEngine> engine;
+  std::unique_ptr<host::GroupHost> host;
+  std::unique_ptr<PeerBook> book;     // null unless the table rules
+  std::unique_ptr<FleetLife> spaces;  // null: there are none
+  std::vector<std::shared_ptr<void>> ports;
+};
+
+Member::Member(MemberOptions options, Scheduler& scheduler, Network& network, Monitor& monitor)
+    : options_(std::move(options)),
+      scheduler_(scheduler),
+      network_(network),
+      monitor_(monitor),
+      random_(SeededRandom::ForPurpose(options_.seed, "member", options_.core.self.value)),
+      probe_(id(), SeededRandom::ForPurpose(options_.seed, "watch", options_.core.self.value), monitor_),
+      level_(options_.first_level),
+      leaps_(SeededRandom::ForPurpose(options_.seed, "leap", options_.core.self.value)),
+      disk_executor_(std::make_unique<DiskExecutor>()),
+      disk_(std::make_unique<env::MemoryDisk>(*disk_executor_, random_.Next())) {
+  probe_.set_appetite(options_.storage.watch_appetite);
+  disk_->SetLatency([this](const std::string&, std::uint64_t) {
+    std::uint64_t latency = random_.Between(options_.storage.sync_min_ns, options_.storage.sync_max_ns);
+    if (faults_.slow_disk_max_ns != 0) latency += random_.Below(faults_.slow_disk_max_ns);
+    return latency;
+  });
+}
+
+Member::~Member() = default;
+
+ProcessId Member::process() const {
+  return life_ == nullptr ? kSimulator : life_->process;
+}
+replica::Group& Member::group() {
+  CHECK(running());
+  return life_->host->group();
+}
+coord::Machine& Member::machine() {
+  CHECK(running());
+  return life_->host->machine();
+}
+FleetLife& Member::spaces() {
+  CHECK(running() && life_->spaces != nullptr);
+  return *life_->spaces;
+}
+
+coord::Backend& Member::backend(GroupId space) {
+  CHECK(running());
+  if (space != coord::kFleetGroup) return spaces().backend(space);
+  return life_->host->backend();
+}
+coord::RequestContext Member::Within(std::uint64_t timeout_ns) const {
+  coord::RequestContext context;
+  context.deadline_ns = clock().MonotonicNs() + timeout_ns;
+  return context;
+}
+const env::Clock& Member::clock() const {
+  CHECK(running());
+  return life_->clock;
+}
+env::Executor& Member::executor() {
+  CHECK(running());
+  return life_->executor;
+}
+void Member::Keep(std::shared_ptr<void> port) {
+  CHECK(running());
+  life_->ports.push_back(std::move(port));
+}
+bool Member::leads() const {
+  return running() && life_->host->group().status().leadership.role == consensus::Role::kLeader;
+}
+
+// ---- What is wrong with it
+
+// Its processes to come have the clock that was set, too.
+void Member::JumpWallClock(std::int64_t by_ns) {
+  options_.skew.wall_offset_ns += by_ns;
+  if (running()) life_->clock.JumpWall(by_ns);
+}
+
+void Member::Pause(std::uint64_t until) {
+  if (Recorder* recorder = scheduler_.recorder()) recorder->OnPaused(scheduler_.now(), id(), until);
+  scheduler_.Pause(process(), until);
+}
+
+void Member::LimitDisk(std::uint64_t more_bytes) {
+  disk_->SetCapacity(disk_->used() + more_bytes);
+  faults_.disk_limited = true;
+}
+
+void Member::UnlimitDisk() {
+  disk_->SetCapacity(0);
+  faults_.disk_limited = false;
+}
+
+void Member::CloseLog() {
+  CHECK(running());
+  const Status closed = life_->log->Close();
+  if (!closed.ok() && !disk_->stopped() && closed.code() != StatusCode::kResourceExhausted) {
+    monitor_.Report("recovery", "the log did not close: " + closed.message());
+  }
+}
+
+bool Member::DamageLog() {
+  CHECK(!running());
+  const Result<std::vector<std::string>> names = disk_->List(kLogDirectory);
+  if (!names.ok()) return false;
+  std::vector<std::pair<std::string, std::uint64_t>> files;  // up to the last byte that is not zero
+  for (const std::string& name : *names) {
+    const std::string path = std::string(kLogDirectory) + "/" + name;
+    const std::size_t last = disk_->Content(path).find_last_not_of('\0');
+    if (last != std::string::npos) files.emplace_back(path, last + 1);
+  }
+  if (files.empty()) return false;
+  const auto& [path, length] = random_.Pick(files);
+  const std::uint64_t offset = random_.Below(length);
+  // A stretch that takes the last write and the mark that follows it leaves what a torn write leaves: the one damage
+  // that no log can tell. So the newest segments (one may be prepared) lose single bits only.
+  const auto newer = std::count_if(files.begin(), files.end(), [&path = path](const auto& file) {
+    return file.first > path && file.first.find(kSegmentSuffix) != std::string::npos;
+  });
+  const bool newest = path.find(kSegmentSuffix) != std::string::npos && newer < 2;
+  if (newest || random_.Chance(300)) {
+    disk_->FlipBit(path, offset, static_cast<unsigned>(random_.Below(8)));
+  } else {
+    disk_->Corrupt(path, offset, random_.Between(1, std::min<std::uint64_t>(length - offset, 8'192)));
+  }
+  return damage_.log = true;
+}
+
+// A keyspace that does not open any more is moved aside, and an empty one takes its place.
+void Member::DamageKeyspace() {
+  CHECK(!running());
+  keyspace_.Replace({});
+  // Of a space with fewer copies this one may be all that is left: that takes a backup.
+  std::erase_if(spaces_rows_, [this](const auto& rows) { return monitor_.spaces().all().at(rows.first).fewest >= 3; });
+  promised_ = LogIndex();
+  damage_.keyspace = true;
+}
+
+bool Member::DamageSnapshots() {
+  CHECK(!running());
+  for (const std::uint64_t file : replica::ListSnapshots(*disk_)) {
+    const std::string path = replica::SnapshotPath(file);
+    const std::size_t length = disk_->Content(path).size();
+    if (length == 0) continue;
+    disk_->FlipBit(path, random_.Below(length), static_cast<unsigned>(random_.Below(8)));
+    damage_.snapshots = true;
+  }
+  return damage_.snapshots;
+}
+
+Member::Image Member::TakeImage() const {
+  CHECK(running());
+  return {disk_->Save(), keyspace_.image(), life_->log->position() + 1};  // one write may be under way
+}
+
+void Member::SetBack(const Image& image) {
+  CHECK(!running());
+  disk_->Restore(*image.disk);
+  keyspace_.Replace(*image.keyspace);
+  promised_ = LogIndex();
+  damage_.set_back = true;
+}
+
+bool Member::HasSnapshots() const {
+  const Result<std::vector<std::string>> names = disk_->List(replica::kSnapshotDirectory);
+  return names.ok() && !names->empty();
+}
+
+bool Member::damaged() {
+  const bool whole = running() && !group().status().installing && !(options_.spaces && spaces().installing());
+  if (whole) damage_.keyspace = damage_.snapshots = false;
+  return damage_.log || damage_.keyspace || damage_.snapshots || damage_.set_back;
+}
+
+// ---- Who the others are
+
+// Who joins takes the others for voters, and is nobody itself until the log says so (server/membership/join).
+void Member::Learn(members::MemberList members, bool joins) {
+  told_ = std::move(members);
+  network_.Move(id(), address());
+  if (!joins) return;
+  options_.core.initial = {};
+  for (const coord::MemberInfo& member : told_) {
+    if (member.id != id()) options_.core.initial.voters.push_back(member.id);
+  }
+}
+
+members::MemberList Member::Tell() const {
+  return running() && life_->book != nullptr ? life_->book->Tell() : members::MemberList();
+}
+
+void Member::Move() {
+  CHECK(!running());
+  ++moves_;
+  network_.Move(id(), address());
+}
+
+// ---- Its lives
+
+StartOutcome Member::Start() {
+  CHECK(!running());
+  failed_ = false;
+  if (level_ != coord::kFeatureLevelMax && random_.Chance(kUpgradePermille)) level_ = coord::kFeatureLevelMax;
+  ClockSkew skew = options_.skew;
+  skew.monotonic_start_ns = random_.Below(1'000'000 * kSecond);
+  life_ = std::make_unique<Life>(scheduler_, scheduler_.NewProcess(), skew);
+  disk_executor_->set_target(&life_->executor);
+  const StartOutcome outcome = Open();
+  if (outcome != StartOutcome::kRunning) return outcome;
+  if (Recorder* recorder = scheduler_.recorder()) {
+    recorder->OnStarted(scheduler_.now(), id(), life_->log->incarnation());
+  }
+  if (options_.lives != nullptr) {
+    options_.lives->Begin(id(), {life_->log->incarnation(), life_->log->found(), 0, life_->starts},
+                          [log = life_->log.get()] { return log->position(); });
+  }
+  // It keeps no promise from before, and no client's watch goes on: all that counts is that nobody hears it.
+  if (!damage_.set_back) monitor_.OnRecovered(id(), group().core());
+  CheckNothingReleasedTooEarly();
+  options_.spaces ? spaces().fleet().site().router.Start(group()) : life_->transport->Start(&group());
+  if (damage_.set_back) return outcome;
+  probe_.Attach(machine());
+  return outcome;
+}
+
+StartOutcome Member::Open() {
+  const StartOutcome log = OpenLog();
+  if (log != StartOutcome::kRunning) return log;
+  const Status prepared = replica::PrepareSnapshotDirectory(*disk_);
+  if (!prepared.ok()) return Refused(prepared);
+  return StartGroup(OpenMachine());
+}
+
+// What a start may be refused for; everything else is a finding.
+StartOutcome Member::Refused(const Status& status) {
+  if (disk_->stopped()) return StartOutcome::kPowerLost;
+  if (faults_.disk_limited && status.code() == StatusCode::kResourceExhausted) return StartOutcome::kNoRoom;
+  if (damage_.log && status.code() == StatusCode::kDataLoss) return StartOutcome::kDamaged;
+  monitor_.Report("recovery", "member " + std::to_string(id().value) + ": " + status.message());
+  return StartOutcome::kPowerLost;
+}
+
+StartOutcome Member::OpenLog() {
+  wal::LogOptions log_options;
+  log_options.identity = {kCluster, id(), options_.protocol};
+  log_options.directory = kLogDirectory;
+  log_options.segment_bytes = options_.storage.segment_bytes;
+  log_options.on_failure = [this](const Status& status) {
+    failed_ = true;
+    if (disk_->stopped() || damage_.log) return;
+    monitor_.Report("recovery", "the log failed on a good disk: " + status.message());
+  };
+  if (options_.lives != nullptr) log_options.incarnation_leap = leaps_.Below(kLeapBelow);
+  log_options.on_room = [this](bool low) { life_->low_on_room = low; };
+  Result<std::unique_ptr<wal::Log>> log = wal::Log::Open(*disk_, life_->executor, std::move(log_options));
+  if (!log.ok()) return Refused(log.status());
+  // What a member has forgotten was on its disk when it was decided.
+  life_->log = damage_.set_back ? *std::move(log) : ObserveLog(id(), *std::move(log), monitor_);
+  if (options_.lives == nullptr) return StartOutcome::kRunning;
+  Result<env::PastStarts> starts = env::NoteStart(*disk_, {life_->log->incarnation(), life_->log->found()});
+  if (!starts.ok()) return Refused(starts.status());
+  life_->starts = *std::move(starts);
+  return StartOutcome::kRunning;
+}
+
+std::unique_ptr<coord::Machine> Member::OpenMachine() {
+  life_->engine = std::make_unique<store::MemoryEngine>(keyspace_, life_->executor, Hooks());
+  coord::MachineOptions options = options_.storage.machine;
+  options.feature_level_max = level_;
+  Result<std::unique_ptr<coord::Machine>> opened = coord::Machine::Open(options, *life_->engine);
+  if (!opened.ok()) {
+    monitor_.Report("recovery", "member " + std::to_string(id().value) + "'s keyspace: " + opened.status().message());
+    opened = coord::Machine::Make({}, *life_->engine);
+  }
+  std::unique_ptr<coord::Machine> machine = *std::move(opened);
+  if (machine->applied() < promised_) {
+    monitor_.Report("recovery", "member " + std::to_string(id().value) + " had flushed entry " +
+                                    std::to_string(promised_.value) + " and came back with " +
+                                    std::to_string(machine->applied().value));
+  }
+  monitor_.OnState(id(), *machine, *keyspace_.image());
+  return machine;
+}
+
+store::MemoryEngineHooks Member::Hooks() {
+  store::MemoryEngineHooks hooks;
+  hooks.write_delay_ns = [this](const store::EngineBatch&) {
+    return random_.Below(options_.storage.flush_max_ns + faults_.slow_flush_max_ns + 1);
+  };
+  hooks.read_delay_ns = [this] { return random_.Below(kMillisecond + faults_.slow_flush_max_ns / 8); };
+  hooks.write_fate = [this](const store::EngineBatch&) {
+    const bool fails = faults_.failing_flush_permille != 0 && random_.Chance(faults_.failing_flush_permille);
+    return fails ? Status::Unavailable("the write failed") : Status();
+  };
+  hooks.read_fate = [this] {
+    const bool fails = faults_.failing_flush_permille != 0 && random_.Chance(faults_.failing_flush_permille / 4);
+    return fails ? Status::Unavailable("the read failed") : Status();
+  };
+  return hooks;
+}
+
+replica::GroupOptions Member::GroupOptions() {
+  const StorageOptions& storage = options_.storage;
+  replica::GroupOptions options;
+  options.protocol = options_.protocol;
+  options.core = options_.core;
+  options.core.seed = random_.Next();
+  options.log_keep_bytes = storage.log_keep_bytes;
+  options.log_keep_always_bytes = storage.log_keep_always_bytes;
+  options.log_release_step_bytes = storage.log_release_step_bytes;
+  options.liveness_ns = storage.liveness_ns;
+  options.on_failure = [this](const Status&) { failed_ = true; };
+  options.on_forgetful = [this](ReplicaId peer) {
+    if (options_.lives != nullptr) options_.lives->Accuse(id(), peer);
+  };
+  options.refuse = [this] { return life_->low_on_room ? std::optional(replica::Fate::kNoRoom) : std::nullopt; };
+  return options;
+}
+
+StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
+  life_->transport = network_.Attach(id(), life_->log->incarnation(), life_->process);
+  host::HostOptions options;
+  options.cluster = kCluster;
+  options.group = GroupOptions();
+  options.self = {id(), Numbered("n", id().value), {address()}, {}};
+  options.told = told_;
+  options.follows_table = options_.by_table;
+  options.quota_bytes = options_.storage.quota_bytes;
+  options.feature_level_max = level_;
+  options.sender = options_.storage.sender;
+  options.receiver = options_.storage.receiver;
+  const host::NodeServices node{*life_->log, *life_->transport, *disk_, life_->executor, life_->clock};
+  Result<std::unique_ptr<host::GroupHost>> host =
+      host::GroupHost::Start(options, node.Whole(), Surroundings(), std::move(machine));
+  if (!host.ok()) return Refused(host.status());
+  life_->host = *std::move(host);
+  if (options_.by_table) {
+    life_->book = std::make_unique<PeerBook>(id(), &told_, *life_->host, life_->executor, network_);
+  }
+  if (!options_.spaces) return StartOutcome::kRunning;
+  life_->spaces = std::make_unique<FleetLife>(
+      FleetLife::Parts{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors}, options,
+      options_.storage, Hooks());
+  const Status opened = life_->spaces->Open(!damage_.keyspace && !damage_.snapshots && !damage_.log);
+  return opened.ok() ? StartOutcome::kRunning : Refused(opened);
+}
+
+host::Surroundings Member::Surroundings() {
+  host::Surroundings around;
+  around.linked = [this] { return network_.LinkedWith(id()); };
+  around.knows_level = options_.knows_level;
+  around.on_applied = around.on_present = [this] {
+    if (life_->book != nullptr) life_->book->OnApplied();
+    if (options_.spaces) spaces().fleet().OnApplied();
+  };
+  around.chores = [this] { DoChores(); };
+  around.observe = [this](coord::Machine& machine) {
+    return ObserveMachine(id(), machine, monitor_, scheduler_, keyspace_);
+  };
+  return around;
+}
+
+// A member whose disk is good has by itself what its log has released: in its keyspace, or as a snapshot that it was
+// given.
+void Member::CheckNothingReleasedTooEarly() {
+  if (damage_.keyspace || damage_.snapshots || damage_.log) return;
+  const LogIndex released = group().status().log_first.Prev();
+  if (released <= machine().applied()) return;
+  for (const std::uint64_t file : replica::ListSnapshots(*disk_)) {
+    const auto header = replica::ReadSnapshotHeader(*disk_, replica::SnapshotPath(file));
+    if (header.ok() && header->meta.last >= released) return;
+  }
+  if (disk_->stopped()) return;
+  monitor_.Report("recovery", "member " + std::to_string(id().value) + " has released its log up to entry " +
+                                  std::to_string(released.value) + " and holds what was written up to entry " +
+                                  std::to_string(machine().applied().value) + " only");
+}
+
+void Member::Crash(Exit how, env::Survival survival) {
+  if (!running()) return;
+  CheckNothingDropped();
+  if (Recorder* recorder = scheduler_.recorder()) {
+    recorder->OnEnded(scheduler_.now(), id(), how == Exit::kProcess ? "the process is killed" : "the power is gone");
+  }
+  scheduler_.Kill(life_->process);
+  if (options_.lives != nullptr) options_.lives->End(id());
+  if (life_->transport != nullptr) network_.Detach(id(), how);
+  disk_executor_->set_target(nullptr);
+  disk_->Crash(survival);
+  probe_.Detach();
+  if (life_->host != nullptr) promised_ = machine().flushed();
+  life_.reset();
+}
+
+void Member::CheckInvariants() {
+  if (!running() || life_->host == nullptr) return;
+  group().core().CheckInvariants();
+  monitor_.OnLeadership(id(), group().status().leadership, group().membership());
+  if (Recorder* recorder = scheduler_.recorder()) {
+    recorder->OnLeadership(scheduler_.now(), id(), group().status().leadership);
+  }
+}
+
+// A core drops what no member sends. Here all are members, so who was sent it has found a mistake in another. The count
+// is dear to ask for, and stays until the process ends.
+void Member::CheckNothingDropped() {
+  if (damage_.set_back || life_->host == nullptr || group().messages_dropped() == 0) return;
+  monitor_.Report("invariant", "member " + std::to_string(id().value) + " was sent what no member sends");
+}
+
+void Member::DoChores() {
+  if (life_->book != nullptr) life_->book->Tick();
+  if (options_.spaces) {
+    spaces().fleet().Tick();
+    spaces().CheckInvariants();
+  }
+  if (damage_.set_back) return;
+  CheckNothingDropped();
+  probe_.Turn();
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,102 @@
+#include "sim/world/observed_machine.h"
+
+#include <utility>
+
+#include "sim/trace/recorder.h"
+
+namespace quorate::sim {
+namespace {
+
+class ObservedSink final : public replica::SnapshotSink {
+ public:
+  ObservedSink(std::unique_ptr<replica::SnapshotSink> sink, std::function<void()> loaded)
+      : sink_(std::move(sink)), loaded_(std::move(loaded)) {}
+  void Add(std::vector<replica::SnapshotRow> rows, std::function<void(Status)> done) override {
+    sink_->Add(std::move(rows), std::move(done));
+  }
+  void Finish(std::uint64_t state_hash, std::function<void(Status)> done) override {
+    sink_->Finish(state_hash, [loaded = loaded_, done = std::move(done)](const Status& status) {
+      if (status.ok()) loaded();
+      done(status);
+    });
+  }
+
+ private:
+  std::unique_ptr<replica::SnapshotSink> sink_;
+  std::function<void()> loaded_;
+};
+
+class ObservedMachine final : public replica::StateMachine {
+ public:
+  ObservedMachine(ReplicaId member, coord::Machine& machine, Monitor& monitor, const Scheduler& scheduler,
+                  const store::MemoryStorage& keyspace)
+      : member_(member), machine_(machine), monitor_(monitor), scheduler_(scheduler), keyspace_(keyspace) {}
+
+  void Expect(std::span<const consensus::Entry> entries) override { machine_.Expect(entries); }
+  bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) override {
+    const bool prepared = machine_.Prepare(entry, ready);
+    if (prepared) prepared_ = entry.index;
+    return prepared;
+  }
+  std::unique_ptr<replica::Outcome> Apply(const consensus::Entry& entry) override {
+    monitor_.OnDecided(member_, entry);
+    if (Recorder* recorder = Page()) recorder->OnExecuted(scheduler_.now(), member_, entry);
+    if (prepared_ != entry.index) {
+      monitor_.Report("invariant", "member " + std::to_string(member_.value) + " executes entry " +
+                                       std::to_string(entry.index.value) + " before what it reads is in memory");
+    }
+    const std::uint64_t read_before = machine_.stats().keyspace.blocking_reads;
+    std::unique_ptr<replica::Outcome> outcome = machine_.Apply(entry);
+    if (machine_.stats().keyspace.blocking_reads != read_before) {
+      monitor_.Report("invariant", "member " + std::to_string(member_.value) +
+                                       " reads from the disk while it executes entry " +
+                                       std::to_string(entry.index.value));
+    }
+    monitor_.OnExecuted(member_, entry, machine_, outcome.get(), scheduler_.now());
+    return outcome;
+  }
+  LogIndex applied() const override { return machine_.applied(); }
+  LogIndex flushed() const override { return machine_.flushed(); }
+  std::shared_ptr<replica::SnapshotSource> OpenSnapshot() override { return machine_.OpenSnapshot(); }
+  std::unique_ptr<replica::SnapshotSink> BeginInstall(LogIndex last) override {
+    return std::make_unique<ObservedSink>(machine_.BeginInstall(last), [this] {
+      monitor_.CountSnapshotLoaded();
+      if (Recorder* recorder = Page()) {
+        recorder->OnSnapshotLoaded(scheduler_.now(), member_, machine_.applied());
+      }
+      monitor_.OnState(member_, machine_, *keyspace_.image());
+    });
+  }
+  Status halted() const override { return machine_.halted(); }
+  Status CheckForwarded(const Bytes& command) const override { return machine_.CheckForwarded(command); }
+  void Stamp(std::string& command, std::uint64_t monotonic_ns, std::int64_t wall_ns) override {
+    machine_.Stamp(command, monotonic_ns, wall_ns);
+    monitor_.OnStamp(command, scheduler_.now());
+  }
+  void OnLeadership(const consensus::Leadership& leadership, std::uint64_t monotonic_ns) override {
+    monitor_.OnLeadership(member_, leadership);
+    machine_.OnLeadership(leadership, monotonic_ns);
+  }
+  std::uint64_t StateHash() const override { return machine_.StateHash(); }
+
+ private:
+  // It has a lane for each node, and shows the entries of group 1.
+  Recorder* Page() const { return monitor_.of_a_space() ? nullptr : scheduler_.recorder(); }
+
+  ReplicaId member_;
+  coord::Machine& machine_;
+  Monitor& monitor_;
+  const Scheduler& scheduler_;
+  const store::MemoryStorage& keyspace_;
+  LogIndex prepared_;
+};
+
+}  // namespace
+
+std::unique_ptr<replica::StateMachine> ObserveMachine(ReplicaId member, coord::Machine& machine, Monitor& monitor,
+                                                      const Scheduler& scheduler,
+                                                      const store::MemoryStorage& keyspace) {
+  return std::make_unique<ObservedMachine>(member, machine, monitor, scheduler, keyspace);
+}
+
+}  // namespace quorate::sim
