@@ -2,11 +2,15 @@
 
 #include <CLI/CLI.hpp>
 
-#include "cli/consul/commands.h"
+#include "cli/admin/commands.h"
+#include "cli/admin/space/space_command.h"
+#include "cli/bench/commands.h"
+#include "cli/consul_commands.h"
+#include "cli/data/commands.h"
 #include "cli/flag_kinds.h"
+#include "cli/import/commands.h"
 #include "cli/kubernetes/command.h"
-#include "cli/space/space_command.h"
-#include "cli/zookeeper/commands.h"
+#include "cli/zookeeper_commands.h"
 
 namespace quorate::cli {
 

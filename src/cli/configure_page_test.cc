@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "cli/settings.h"
+#include "cli/common/settings.h"
 #include "node/config/config.h"
 
 namespace quorate::cli {

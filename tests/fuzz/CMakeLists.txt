@@ -68,7 +68,7 @@ target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash
 set(rest_units "")
 fuzz_rest_of(spaces worker spaces spaces/*)
 set(parsers
-    cli/zookeeper/formats.cc cli/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
+    cli/import/zookeeper/formats.cc cli/import/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
     node/directory/data_directory.cc backup/restore/space_file.cc
     monitor/health/cluster_checks.cc monitor/health/diagnosis.cc monitor/health/finding.cc monitor/health/member_checks.cc

@@ -8,7 +8,7 @@
 #include "backup/restore/space_file.h"
 #include "base/codec.h"
 #include "base/quantities.h"
-#include "cli/zookeeper/formats.h"
+#include "cli/import/zookeeper/formats.h"
 #include "client/library/lock_wire.h"
 #include "client/library/wire.h"
 #include "frontend/consul/routes/archive.h"

@@ -17,7 +17,7 @@
 #include "cli/bench/read_back.h"
 #include "cli/bench/seconds.h"
 #include "cli/bench/server_link.h"
-#include "cli/json.h"
+#include "cli/common/json.h"
 #include "net/reactor.h"
 
 extern char** environ;

@@ -8,15 +8,15 @@
 #include <vector>
 
 #include "cli/bench/availability.h"
+#include "cli/bench/commands.h"
 #include "cli/bench/compare.h"
 #include "cli/bench/fill.h"
 #include "cli/bench/load.h"
 #include "cli/bench/process_usage.h"
 #include "cli/bench/report.h"
-#include "cli/commands.h"
-#include "cli/connection.h"
-#include "cli/json.h"
-#include "cli/table.h"
+#include "cli/common/connection.h"
+#include "cli/common/json.h"
+#include "cli/common/table.h"
 
 // jemalloc's, where it is linked in.
 extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* value, std::size_t size)

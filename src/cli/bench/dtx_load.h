@@ -12,7 +12,7 @@
 #include "base/result.h"
 #include "cli/bench/process_usage.h"
 #include "cli/bench/report.h"
-#include "cli/connection.h"
+#include "cli/common/connection.h"
 
 namespace quorate::cli {
 

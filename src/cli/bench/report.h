@@ -6,8 +6,8 @@
 #include <string>
 
 #include "cli/bench/process_usage.h"
-#include "cli/commands.h"
-#include "cli/json.h"
+#include "cli/common/action.h"
+#include "cli/common/json.h"
 
 namespace quorate::cli {
 

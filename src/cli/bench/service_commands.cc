@@ -11,7 +11,7 @@
 #include "cli/bench/lock_load.h"
 #include "cli/bench/range_load.h"
 #include "cli/bench/report.h"
-#include "cli/connection.h"
+#include "cli/common/connection.h"
 
 namespace quorate::cli {
 namespace {

@@ -4,11 +4,11 @@
 #include <memory>
 #include <string>
 
-#include "cli/commands.h"
-#include "cli/connection.h"
+#include "cli/common/connection.h"
+#include "cli/common/interrupt.h"
+#include "cli/common/json.h"
+#include "cli/import/commands.h"
 #include "cli/import/importer.h"
-#include "cli/interrupt.h"
-#include "cli/json.h"
 
 namespace quorate::cli {
 namespace {

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/prefix.h"
-#include "cli/interrupt.h"
-#include "cli/json.h"
-#include "cli/kv_requests.h"
+#include "cli/common/interrupt.h"
+#include "cli/common/json.h"
+#include "cli/data/kv_requests.h"
 
 namespace quorate::cli {
 namespace {

@@ -5,8 +5,8 @@
 #include <fstream>
 #include <utility>
 
-#include "cli/http_get.h"
-#include "cli/json.h"
+#include "cli/common/http_get.h"
+#include "cli/common/json.h"
 #include "env/posix/tls_context.h"
 #include "frontend/json/scanner.h"
 

@@ -6,7 +6,7 @@
 
 #include "backup/restore/restore.h"
 #include "base/log.h"
-#include "cli/json.h"
+#include "cli/common/json.h"
 #include "env/posix/os_random.h"
 
 namespace quorate::cli::kubernetes {

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "base/log.h"
-#include "cli/connection.h"
+#include "cli/common/connection.h"
+#include "cli/common/settings.h"
 #include "cli/kubernetes/arrival.h"
 #include "cli/kubernetes/steward.h"
-#include "cli/settings.h"
 
 namespace quorate::cli {
 namespace kubernetes {

@@ -1,7 +1,7 @@
 // `quorate kubernetes`: the commands of the pods in deploy/kubernetes (docs/kubernetes.md). Called by cli/commands.cc.
 #pragma once
 
-#include "cli/commands.h"
+#include "cli/common/action.h"
 
 namespace quorate::cli {
 

@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "base/quantities.h"
-#include "cli/json.h"
+#include "cli/common/json.h"
 
 namespace quorate::cli::kubernetes {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "cli/json.h"
+#include "cli/common/json.h"
 
 namespace quorate::cli::kubernetes {
 namespace {

@@ -1,0 +1,96 @@
+// `quorate auth`: whether users and permissions are asked for.
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <memory>
+#include <string>
+
+#include "cli/admin/auth/auth_call.h"
+#include "cli/admin/commands.h"
+#include "cli/common/json.h"
+
+namespace quorate::cli {
+namespace {
+
+using Arguments = std::shared_ptr<ConnectionArguments>;
+
+int Say(const ConnectionArguments& arguments, const char* text, bool enabled) {
+  std::puts(arguments.json ? JsonObject().Add("enabled", enabled).Line().c_str() : text);
+  return kExitGood;
+}
+
+}  // namespace
+
+Status EnableAuth(client::EtcdClient& client) {
+  const auto ask = [&client](const char* method, const auto& request, auto answer) {
+    return client.Auth(method, request, &answer, false);
+  };
+  const auto enable = [&ask] {
+    return ask("AuthEnable", etcdserverpb::AuthEnableRequest(), etcdserverpb::AuthEnableResponse());
+  };
+  Status enabled = enable();
+  if (enabled.message() != "etcdserver: root user does not have root role") return enabled;
+  etcdserverpb::AuthRoleAddRequest role;
+  role.set_name("root");
+  Status added = ask("RoleAdd", role, etcdserverpb::AuthRoleAddResponse());
+  if (!added.ok() && added.message() != "etcdserver: role name already exists") return added;
+  etcdserverpb::AuthUserGrantRoleRequest grant;
+  grant.set_user("root");
+  grant.set_role("root");
+  RETURN_IF_ERROR(ask("UserGrantRole", grant, etcdserverpb::AuthUserGrantRoleResponse()));
+  return enable();
+}
+
+namespace {
+
+int Enable(const ConnectionArguments& arguments) {
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
+  if (!client.ok()) return FailToRun("auth enable", client.status().message());
+  const Status enabled = EnableAuth(**client);
+  if (!enabled.ok()) return Fail("auth enable", enabled);
+  return Say(arguments, "Authentication Enabled", true);
+}
+
+int Disable(const ConnectionArguments& arguments) {
+  return AskAuth<etcdserverpb::AuthDisableResponse>(
+      arguments, "auth disable", "AuthDisable", etcdserverpb::AuthDisableRequest(), false,
+      [&](const auto&) { Say(arguments, "Authentication Disabled", false); });
+}
+
+int ShowStatus(const ConnectionArguments& arguments) {
+  return AskAuth<etcdserverpb::AuthStatusResponse>(
+      arguments, "auth status", "AuthStatus", etcdserverpb::AuthStatusRequest(), true, [&](const auto& answer) {
+        if (arguments.json) {
+          JsonObject line;
+          line.Add("enabled", answer.enabled()).Add("auth_revision", std::uint64_t{answer.authrevision()});
+          std::puts(line.Line().c_str());
+        } else {
+          std::printf("Authentication Status: %s\nAuthRevision: %llu\n", answer.enabled() ? "true" : "false",
+                      static_cast<unsigned long long>(answer.authrevision()));
+        }
+      });
+}
+
+void Add(CLI::App* auth, const char* name, const char* help, Action* action, int (*run)(const ConnectionArguments&)) {
+  auto arguments = std::make_shared<ConnectionArguments>();
+  CLI::App* command = auth->add_subcommand(name, help);
+  AddConnectionOptions(*command, arguments.get());
+  AddOutputOptions(*command, arguments.get());
+  command->callback([arguments, action, run] { *action = [arguments, run] { return run(*arguments); }; });
+}
+
+}  // namespace
+
+void AddAuth(CLI::App& app, Action* action) {
+  CLI::App* auth = app.add_subcommand("auth", "Whether users and permissions are asked for.");
+  auth->require_subcommand(1);
+  auth->footer(
+      "First time:\n"
+      "  quorate user add root:SECRET\n"
+      "  quorate auth enable\n"
+      "  quorate --help; from here on: quorate COMMAND --user root:SECRET");
+  Add(auth, "enable", "Ask for them from now on; the user root must be there.", action, Enable);
+  Add(auth, "disable", "Let everybody do everything.", action, Disable);
+  Add(auth, "status", "Whether it is enabled, and the auth revision.", action, ShowStatus);
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,29 @@
+// One call of etcdserverpb.Auth, for auth, user and role. Thread rule: one thread.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "cli/common/connection.h"
+#include "cli/common/output.h"
+
+namespace quorate::cli {
+
+// As etcdctl: a root without its role is given it. Who enabled auth before has no say here: the server judges.
+Status EnableAuth(client::EtcdClient& client);
+
+// Asks, and shows the answer as etcdctl does when --write-out wants the whole message, or hands it to `print`; says on
+// standard error what went wrong. `command` is what was typed.
+template <class Answer, class Print>
+int AskAuth(const ConnectionArguments& arguments, const std::string& command, const std::string& method,
+            const google::protobuf::MessageLite& request, bool reads, Print print) {
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
+  if (!client.ok()) return FailToRun(command, client.status().message());
+  Answer answer;
+  const Status status = (*client)->Auth(method, request, &answer, reads);
+  if (!status.ok()) return Fail(command, status);
+  if (!PrintMessage(answer, arguments)) print(answer);
+  return kExitGood;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,26 @@
+// The commands that run and administer a cluster.
+#pragma once
+
+#include "cli/common/action.h"
+
+namespace quorate::cli {
+
+void AddServe(CLI::App& app, Action* action);
+void AddLocal(CLI::App& app, Action* action);
+void AddEndpoint(CLI::App& app, Action* action);
+void AddCompact(CLI::App& app, Action* action);
+void AddDefrag(CLI::App& app, Action* action);
+void AddCheck(CLI::App& app, Action* action);
+void AddDoctor(CLI::App& app, Action* action);
+void AddStatus(CLI::App& app, Action* action);
+void AddMember(CLI::App& app, Action* action);
+void AddSnapshot(CLI::App& app, Action* action);
+void AddRecover(CLI::App& app, Action* action);
+void AddUpgrade(CLI::App& app, Action* action, const std::vector<std::string>* tail);
+void AddAlarm(CLI::App& app, Action* action);
+void AddAuth(CLI::App& app, Action* action);
+void AddUser(CLI::App& app, Action* action);
+void AddRole(CLI::App& app, Action* action);
+void AddMoveLeader(CLI::App& app, Action* action);
+
+}  // namespace quorate::cli

@@ -1,0 +1,109 @@
+// See gather.h.
+#include <algorithm>
+#include <future>
+#include <set>
+#include <utility>
+
+#include "cli/admin/doctor/gather.h"
+#include "cli/common/http_get.h"
+
+namespace quorate::cli::doctor {
+namespace {
+
+constexpr std::size_t kAddressesMax = 64;
+constexpr std::size_t kQuotedMax = 200;  // of an answer that is no vitals
+
+Reply AskForVitals(const std::string& url, bool named, ConnectionArguments how) {
+  using Kind = Reply::Kind;
+  how.endpoints = url;
+  how.space.clear();
+  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(how);
+  if (!endpoints.ok()) return {url, named, Kind::kSilence, endpoints.status().message()};
+  const Result<std::string> answer = HttpGet(endpoints->front(), "/vitals", how.timeout_seconds);
+  if (!answer.ok()) {
+    const bool tls = answer.status().code() == StatusCode::kUnauthenticated;
+    return {url, named, tls ? Kind::kTls : Kind::kSilence, answer.status().message()};
+  }
+  const std::string_view body = HttpBody(*answer);
+  if (auto vitals = health::DecodeVitals(body)) return {url, named, Kind::kVitals, "", *std::move(vitals)};
+  const std::string words(body.substr(0, kQuotedMax));
+  if (answer->starts_with("HTTP/1.1 503")) return {url, named, Kind::kStarting, words};
+  if (answer->starts_with("HTTP/1.1 421")) return {url, named, Kind::kStranger, words};  // --host-whitelist
+  if (words.find("HTTPS") != std::string::npos || words.find("TLS") != std::string::npos)
+    return {url, named, Kind::kTls, words};
+  return {url, named, Kind::kStranger, answer->substr(0, std::min(answer->find('\r'), kQuotedMax))};
+}
+
+// The client addresses of the members that have not answered for themselves.
+std::set<std::string> NotYetHeard(const std::vector<Reply>& replies) {
+  std::set<ReplicaId> answered;
+  for (const Reply& reply : replies) {
+    if (!reply.vitals.empty()) answered.insert(reply.vitals.front().id);
+  }
+  std::set<std::string> urls;
+  for (const Reply& reply : replies) {
+    for (const health::Vitals& member : reply.vitals) {
+      for (const health::Seat& seat : member.seats) {
+        if (!answered.contains(seat.id) && seat.client_url.starts_with("http")) urls.insert(seat.client_url);
+      }
+    }
+  }
+  return urls;
+}
+
+}  // namespace
+
+std::vector<Reply> AskMembers(const std::vector<std::string>& named, const std::vector<std::string>& own,
+                              const ConnectionArguments& how) {
+  std::set<std::string> asked;
+  std::vector<std::future<Reply>> open;
+  std::vector<Reply> replies;
+  const auto ask = [&](const std::string& url, bool by_user) {
+    if (asked.size() == kAddressesMax || !asked.insert(url).second) return;
+    open.push_back(std::async(std::launch::async, AskForVitals, url, by_user, how));
+  };
+  const auto collect = [&] {
+    for (std::future<Reply>& reply : std::exchange(open, {})) replies.push_back(reply.get());
+  };
+  for (const std::string& url : named) ask(url, true);
+  for (const std::string& url : own) ask(url, false);
+  collect();
+  for (const std::string& url : NotYetHeard(replies)) ask(url, false);
+  collect();
+  return replies;
+}
+
+void AskAtUsualPorts(const LocalMember& local, const ConnectionArguments& how, std::vector<Reply>* replies) {
+  const Result<std::vector<client::Endpoint>> standard = Endpoints(how);
+  if (!standard.ok()) return;
+  std::vector<std::string> urls;
+  for (const health::Seat& seat : local.vitals.seats) {
+    const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(seat.peer_url);
+    client::Endpoint usual = standard->front();  // on this machine; a lone server has no peer address
+    if (peer.ok()) usual.port = peer->front().port - 1;
+    if (seat.id == local.vitals.id) urls.push_back(usual.Url());
+    if (peer.ok()) urls.push_back(client::Endpoint{peer->front().host, usual.port, usual.tls}.Url());
+  }
+  for (Reply& reply : AskMembers({}, urls, how)) {
+    const bool ours = reply.vitals.empty() ? reply.kind != Reply::Kind::kStranger
+                                           : reply.vitals.front().cluster == local.vitals.cluster;
+    const bool known =
+        std::any_of(replies->begin(), replies->end(), [&](const Reply& one) { return one.url == reply.url; });
+    if (ours && !known) replies->push_back(std::move(reply));
+  }
+}
+
+void KnockAtPeers(double seconds, LocalMember* local) {
+  std::vector<std::future<void>> knocks;  // waited for when they go
+  for (health::Seat& seat : local->vitals.seats) {
+    if (seat.id == local->vitals.id) continue;
+    knocks.push_back(std::async(std::launch::async, [&seat, seconds] {
+      const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(seat.peer_url);
+      const Status listens = peer.ok() ? Knock(peer->front(), seconds) : peer.status();
+      seat.reached = listens.ok();
+      seat.trouble = listens.message();
+    }));
+  }
+}
+
+}  // namespace quorate::cli::doctor

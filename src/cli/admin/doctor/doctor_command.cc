@@ -1,0 +1,164 @@
+// `quorate doctor`: its flags, whom they mean, and the exit status.
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+#include <utility>
+
+#include "base/quantities.h"
+#include "cli/admin/commands.h"
+#include "cli/admin/doctor/gather.h"
+#include "cli/admin/doctor/print.h"
+#include "cli/common/settings.h"
+#include "env/posix/posix_clock.h"
+#include "monitor/health/survey.h"
+
+namespace quorate::cli {
+namespace doctor {
+namespace {
+
+constexpr const char* kPackagedConfig = "/etc/quorate/quorate.toml";
+
+struct DoctorArguments {
+  ConnectionArguments connection;
+  bool endpoints_named = false;
+  std::string data_dir;
+  std::string config_file;
+  std::string backups;
+  std::string ignore;
+  std::int64_t backup_age_seconds = health::kBackupAgeSeconds;
+};
+
+// The settings of this machine's member, as `quorate serve` would read them; nothing where there is no file.
+Result<std::optional<server::ServeConfig>> OwnSettings(const DoctorArguments& arguments) {
+  std::string file = arguments.config_file;
+  const bool told = arguments.endpoints_named || !arguments.data_dir.empty() || !file.empty();
+  if (!told && ::access(kPackagedConfig, R_OK) == 0) file = kPackagedConfig;
+  if (file.empty()) return std::optional<server::ServeConfig>();
+  Settings settings;
+  RETURN_IF_ERROR(FillSettings(file, &settings));
+  Result<server::ServeConfig> config = server::Validate(settings.flags);
+  if (!config.ok()) return config.status();
+  return std::optional(*std::move(config));
+}
+
+// The admin port answers whatever becomes of certificates.
+std::vector<std::string> OwnUrls(const server::ServeConfig& config) {
+  if (config.listen_admin.port == 0) return config.advertise_etcd;
+  return {server::ClientAddress{config.listen_admin}.ToUrl()};
+}
+
+bool AnyAnswers(const std::vector<Reply>& replies) {
+  return std::any_of(replies.begin(), replies.end(), [](const Reply& reply) { return !reply.vitals.empty(); });
+}
+
+void LookAtMachine(const DoctorArguments& arguments, const std::optional<server::ServeConfig>& config, Facts* facts) {
+  LocalMember local = ReadDataDirectory(arguments.data_dir.empty() ? config->data_dir : arguments.data_dir);
+  if (!arguments.endpoints_named && !AnyAnswers(facts->replies))
+    AskAtUsualPorts(local, arguments.connection, &facts->replies);
+  const bool answered = AnyAnswers(facts->replies);
+  // Who is not root need not be, while the member speaks for itself.
+  if (answered && arguments.data_dir.empty() && local.state == LocalMember::State::kUnreadable) return;
+  if (!answered) KnockAtPeers(arguments.connection.timeout_seconds, &local);
+  health::CertificateSurvey survey;
+  if (config) survey.AddMember(config->etcd_tls, config->peer_tls);
+  local.vitals.certificates = survey.Look();
+  local.vitals.wall_ms = facts->wall_ms;
+  facts->local = std::move(local);
+}
+
+Result<Facts> GatherFacts(const DoctorArguments& arguments) {
+  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
+  if (!endpoints.ok()) return endpoints.status();
+  const Result<std::optional<server::ServeConfig>> settings = OwnSettings(arguments);
+  if (!settings.ok()) return settings.status();
+  const std::optional<server::ServeConfig>& config = *settings;
+  const bool on_machine = config || !arguments.data_dir.empty();
+  std::vector<std::string> named;
+  if (arguments.endpoints_named || !on_machine) {
+    for (const client::Endpoint& endpoint : *endpoints) named.push_back(endpoint.Url());
+  }
+
+  Facts facts;
+  facts.wall_ms = env::PosixClock().WallNs() / 1'000'000;
+  facts.replies = AskMembers(named, config ? OwnUrls(*config) : std::vector<std::string>(), arguments.connection);
+  if (const auto& tls = endpoints->front().tls) {
+    health::CertificateSurvey survey;
+    survey.Add(tls->options(), "--cert", "--cacert");
+    facts.certificates = survey.Look();
+  }
+  if (on_machine) LookAtMachine(arguments, config, &facts);
+  if (!arguments.backups.empty()) facts.backups = ReadBackupFolder(arguments.backups, facts.wall_ms);
+  Result<health::Findings> spaces = AskAboutSpaces(facts, arguments.connection);
+  if (!spaces.ok()) return spaces.status();
+  facts.spaces = *std::move(spaces);
+  if (arguments.connection.space.empty()) return facts;
+  for (Reply& reply : facts.replies) {
+    for (health::Vitals& member : reply.vitals) member.access.KeepOnly(arguments.connection.space);
+  }
+  return facts;
+}
+
+// An election is no reason to wake anybody.
+bool MayBeAnElection(const Facts& facts) {
+  if (health::VerdictOf(facts.spaces) == "critical") return true;
+  return std::any_of(facts.replies.begin(), facts.replies.end(), [](const Reply& reply) {
+    return !reply.vitals.empty() && !health::Picture({reply.vitals.front()}).best().leader &&
+           reply.vitals.front().leaderless_seconds == 0;
+  });
+}
+
+int RunDoctor(const DoctorArguments& arguments) {
+  Standards standards{arguments.backup_age_seconds};
+  const std::vector<std::string>& checks = health::CheckNames();
+  for (const std::string_view check : SplitList(arguments.ignore)) {
+    if (std::find(checks.begin(), checks.end(), check) == checks.end()) {
+      return FailToRun(
+          "doctor", health::Say("--ignore: there is no check \"", check, "\"; there are ", health::SayNames(checks)));
+    }
+    standards.ignored.emplace_back(check);
+  }
+  Result<Facts> facts = GatherFacts(arguments);
+  if (facts.ok() && MayBeAnElection(*facts)) {
+    ::sleep(1);
+    facts = GatherFacts(arguments);
+  }
+  if (!facts.ok()) return FailToRun("doctor", facts.status().message());
+  const Opinion opinion = Judge(*facts, standards);
+  std::fputs((arguments.connection.json ? AsJsonLine(opinion) : ForPeople(opinion)).c_str(), stdout);
+  return opinion.findings.empty() ? kExitGood : static_cast<int>(opinion.findings.front().severity);
+}
+
+}  // namespace
+}  // namespace doctor
+
+void AddDoctor(CLI::App& app, Action* action) {
+  auto arguments = std::make_shared<doctor::DoctorArguments>();
+  CLI::App* command =
+      app.add_subcommand("doctor", "Say what is wrong with the cluster, how bad it is, and what mends it.");
+  AddConnectionOptions(*command, &arguments->connection);
+  command->add_option("--data-dir", arguments->data_dir, "of this machine's member, which need not run")
+      ->envname("QUORATE_DATA_DIR");
+  command->add_option("--config", arguments->config_file, "its settings, for its directory, ports and certificates")
+      ->envname("QUORATE_CONFIG");
+  command->add_option("--backups", arguments->backups,
+                      "the folder of backups; else members say when one was last saved");
+  command->add_option("--backup-age", arguments->backup_age_seconds, "how old the newest backup may be (default 26h)");
+  command->add_option("--ignore", arguments->ignore,
+                      "checks whose notes and warnings are left out: backup,one-place,...");
+  command->footer(
+      "One endpoint is enough, a client or an admin port: the other members are found. Told of no member, it reads\n"
+      "/etc/quorate/quorate.toml if that is there. It changes nothing.\n"
+      "Exit status: 0 well, 1 a warning, 2 critical or nobody could be asked. The checks are in docs/monitor.md.\n"
+      "Examples:\n"
+      "  quorate doctor --endpoints 10.0.0.1:2379 --backups /backup/quorate\n"
+      "  quorate doctor --data-dir /var/lib/quorate");
+  command->callback([arguments, command, action] {
+    arguments->endpoints_named = command->count("--endpoints") > 0;
+    *action = [arguments] { return doctor::RunDoctor(*arguments); };
+  });
+}
+
+}  // namespace quorate::cli

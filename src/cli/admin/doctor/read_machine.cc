@@ -1,0 +1,122 @@
+// See gather.h.
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <ctime>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <system_error>
+
+#include "cli/admin/doctor/gather.h"
+#include "monitor/health/survey.h"
+#include "node/directory/data_directory.h"
+
+namespace quorate::cli::doctor {
+namespace {
+
+namespace fs = std::filesystem;
+
+// By the lock itself: the process id in the file may be stale, or a container's.
+bool IsHeld(const std::string& lock) {
+  const int file = ::open(lock.c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) return false;
+  const bool held = ::flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  ::close(file);
+  return held;
+}
+
+bool IsRoots(const fs::path& path) {
+  struct stat file {};
+  return ::stat(path.c_str(), &file) == 0 && file.st_uid == 0;
+}
+
+// What a start as root leaves behind.
+std::string ForeignFileIn(const std::string& directory) {
+  if (IsRoots(directory)) return "";
+  std::error_code error;
+  fs::recursive_directory_iterator at(directory, fs::directory_options::skip_permission_denied, error);
+  for (; !error && at != fs::recursive_directory_iterator(); at.increment(error)) {
+    if (at->path().filename() != "lost+found" && IsRoots(at->path())) return at->path();
+  }
+  return "";
+}
+
+LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local) {
+  using State = LocalMember::State;
+  std::error_code error;
+  const bool has_log = !fs::is_empty(directory + "/wal", error) && !error;
+  const std::ifstream file(directory + "/cluster", std::ios::binary);
+  if (!file) {
+    const int reason = errno;
+    local->why = reason == ENOENT ? "it has a log, but no file \"cluster\"" : std::strerror(reason);
+    if (reason != ENOENT) return State::kUnreadable;
+    if (!health::SetAsideIn(directory).empty()) return State::kSetBack;
+    return has_log ? State::kDamaged : State::kEmpty;
+  }
+  std::ostringstream content;
+  content << file.rdbuf();
+  const Result<server::ClusterFile> cluster = server::DecodeClusterFile(content.str());
+  if (!cluster.ok()) {
+    local->why = cluster.status().message();
+    return State::kDamaged;
+  }
+  health::Vitals& vitals = local->vitals;
+  vitals.cluster = cluster->cluster;
+  vitals.id = cluster->self;
+  for (const server::Member& member : cluster->members) {
+    health::Seat& seat = vitals.seats.emplace_back();
+    seat.id = member.id;
+    seat.name = member.name;
+    seat.peer_url = member.peer.ToString();
+    if (member.id == cluster->self) vitals.name = member.name;
+  }
+  std::sort(vitals.seats.begin(), vitals.seats.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kWhole;
+  local->why = "its log, the folder \"wal\", is gone";
+  return State::kDamaged;
+}
+
+// By its name where that says it: a copy is as old as what it is a copy of.
+std::int64_t SavedAt(const fs::path& snapshot, const struct stat& file) {
+  std::tm time{};
+  const std::string name = snapshot.filename();
+  return ::strptime(name.c_str(), "quorate-%Y%m%dT%H%M%S", &time) != nullptr ? ::timegm(&time) : file.st_mtime;
+}
+
+}  // namespace
+
+LocalMember ReadDataDirectory(const std::string& path) {
+  LocalMember local;
+  local.vitals.name = "this machine's member";
+  local.vitals.data_dir = path;
+  local.vitals.disk = health::RoomAt(path);
+  local.runs = IsHeld(path + "/lock");
+  local.foreign_file = ForeignFileIn(path);
+  local.state = ReadIdentity(path, &local);
+  return local;
+}
+
+BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms) {
+  BackupFolder folder;
+  folder.path = path;
+  std::error_code error;
+  for (fs::directory_iterator at(path, error), end; !error && at != end; at.increment(error)) {
+    struct stat file {};
+    const bool snapshot = at->path().extension() == ".snap" || at->path().extension() == ".db";
+    if (!snapshot || ::stat(at->path().c_str(), &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) continue;
+    const std::int64_t age = wall_ms / 1000 - SavedAt(at->path(), file);
+    if (!folder.newest.empty() && age >= folder.age_seconds) continue;
+    folder.newest = at->path();
+    folder.age_seconds = age;
+  }
+  if (error) folder.trouble = error.message();
+  return folder;
+}
+
+}  // namespace quorate::cli::doctor

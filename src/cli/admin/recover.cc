@@ -1,0 +1,125 @@
+// `quorate recover`: go on with one member when most are lost for good.
+#include "backup/restore/recover.h"
+
+#include <CLI/CLI.hpp>
+#include <memory>
+#include <string>
+
+#include "backup/restore/restore_spaces.h"
+#include "base/quantities.h"
+#include "cli/admin/commands.h"
+#include "cli/common/connection.h"
+#include "cli/common/json.h"
+#include "cli/common/output.h"
+#include "cli/common/start_command.h"
+#include "cli/common/typed.h"
+
+namespace quorate::cli {
+namespace {
+
+struct RecoverArguments {
+  server::RecoverOptions options;
+  bool json = false;
+};
+
+void PrintRecoveryAsJson(const server::RecoverReport& report) {
+  JsonObject line;
+  line.AddBytes("name", report.self.name).AddHex("old_cluster_id", report.old_cluster.value);
+  line.Add("old_revision", std::int64_t{report.revision}).Add("term", report.term).Add("last_index", report.last.value);
+  if (report.last_wall_ns != 0) line.Add("last_write", FormatTime(report.last_wall_ns));
+  line.Add("writes_in_last_minute", report.writes_in_last_minute).Add("unusable_entries", report.unusable_entries);
+  line.Add("answering", report.answering)
+      .Add("majority", report.majority)
+      .Add("recovered", report.restored.has_value());
+  line.Add("spaces", report.spaces).Add("spaces_left_out", report.spaces_left_out);
+  if (report.restored) {
+    line.AddHex("cluster_id", report.restored->cluster.value).Add("revision", std::int64_t{report.restored->revision});
+    line.AddBytes("kept_in", report.kept_in);
+  }
+  PrintLine(line.Line());
+}
+
+void PrintWhatMayBeMissing(const server::RecoverReport& report) {
+  const std::string name = PastedWord(report.self.name);
+  const bool timed = report.last_wall_ns != 0;
+  PrintLine(name + " has cluster " + Hex(report.old_cluster.value) + " up to revision " +
+            std::to_string(report.revision) + " (term " + std::to_string(report.term) + ", entry " +
+            std::to_string(report.last.value) + ").");
+  PrintLine("May be missing: what the others acknowledged after " +
+            (timed ? FormatTime(report.last_wall_ns) : "that revision") + ".");
+  PrintLine("  If " + name + " was with them to their end, at most the writes of their last moment.");
+  if (timed) {
+    PrintLine("  If they went on without it, about " + std::to_string(report.writes_in_last_minute) +
+              " writes for each minute, going by its last one.");
+  }
+  if (report.unusable_entries != 0) {
+    PrintLine("  " + std::to_string(report.unusable_entries) +
+              " later entries are left out: its log has a hole before them.");
+  }
+  for (const std::string& other : report.answering) PrintLine(PastedWord(other) + " answers, and may have more.");
+  if (!report.spaces.empty())
+    PrintLine("It has copies of these spaces, which go on: " + server::SomeNames(report.spaces));
+  if (report.spaces_left_out.empty()) return;
+  PrintLine("It has NO copy of these, which are left out: " + server::SomeNames(report.spaces_left_out));
+  PrintLine(AsTyped("  quorate space restore") +
+            " brings each back from a backup, or --from-data-dir of a node that had it.");
+}
+
+void PrintHowToGoOn(const server::RecoverReport& report, const std::string& data_dir) {
+  PrintLine("It is now the only member of the new cluster " + Hex(report.restored->cluster.value) + ", at revision " +
+            std::to_string(report.restored->revision) + ".");
+  PrintLine("What its directory held is in " + PastedWord(report.kept_in) + ".");
+  PrintLine("Start it before any other member, with the command that it always had, or:");
+  PrintLine("  " + StartCommand(report.self, data_dir, report.protocol));
+  if (report.others.empty()) return;
+  PrintLine("Then add and start the others, one at a time. One that has its old data sets it aside:");
+  for (const server::Member& other : report.others) {
+    PrintLine(AsTyped("  quorate member add ") + PastedWord(other.name.empty() ? "NAME" : other.name) + " --peer " +
+              PastedWord(other.peer.ToString()));
+  }
+}
+
+int RunRecover(const RecoverArguments& arguments) {
+  const Result<server::RecoverReport> report = server::Recover(arguments.options);
+  if (!report.ok()) {
+    const bool refused = report.status().code() == StatusCode::kFailedPrecondition;
+    return refused ? Fail("recover", report.status()) : FailToRun("recover", report.status().message());
+  }
+  if (arguments.json) {
+    PrintRecoveryAsJson(*report);
+    return kExitGood;
+  }
+  PrintWhatMayBeMissing(*report);
+  if (report->restored) {
+    PrintHowToGoOn(*report, arguments.options.data_dir);
+  } else {
+    PrintLine(report->majority ? "Nothing was changed. No majority is lost: start this member."
+                               : "Nothing was changed.");
+  }
+  return kExitGood;
+}
+
+}  // namespace
+
+void AddRecover(CLI::App& app, Action* action) {
+  auto arguments = std::make_shared<RecoverArguments>();
+  CLI::App* recover = app.add_subcommand("recover", "Go on with one member when most are lost for good.");
+  recover->add_option("--data-dir", arguments->options.data_dir, "of the survivor, which is stopped")->required();
+  recover->add_flag("--dry-run", arguments->options.dry_run, "only say what it has and what may be missing");
+  recover->add_flag("--force", arguments->options.force, "though a majority of the members answers");
+  recover
+      ->add_option("--bump-revision", arguments->options.bump,
+                   "by how much the revision is raised: more than the others can have written")
+      ->check(CLI::Range(Revision{1}, Revision{1} << 62))
+      ->capture_default_str();
+  recover->add_flag("--json", arguments->json, "one JSON object, for scripts");
+  recover->footer(
+      "Makes a cluster of one, under a new cluster id, of all that this member has.\n"
+      "Acknowledged writes may be lost: if the others can come back, start them.\n"
+      "Run it on one survivor only: that of the highest term and entry in --dry-run.\n"
+      "Example:\n"
+      "  quorate recover --data-dir /var/lib/quorate");
+  recover->callback([arguments, action] { *action = [arguments] { return RunRecover(*arguments); }; });
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,86 @@
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "cli/admin/commands.h"
+#include "cli/common/settings.h"
+#include "cli/common/typed.h"
+#include "node/config/config.h"
+#include "server/node.h"
+
+namespace quorate::cli {
+namespace {
+
+struct ServeArguments {
+  Settings settings;
+  std::string config_file;
+  bool check = false;
+  bool example = false;
+  std::map<std::string_view, CLI::Option*> options;
+};
+
+int Refuse(const Status& status) {
+  std::fprintf(stderr, "quorate serve: %s\n", AsTyped(status.message()).c_str());
+  return 2;
+}
+
+// `--client-cert-auth` alone means true; CLI11 leaves the text empty, as if it had not been given.
+void NoteTyped(ServeArguments* arguments) {
+  for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
+    if (arguments->options.at(spec.name)->count() == 0) continue;
+    std::string& text = arguments->settings.flags.*spec.field;
+    if (spec.kind == server::FlagKind::kSwitch && text.empty()) text = "true";
+    arguments->settings.origins[spec.name] = "--" + std::string(spec.name);
+  }
+}
+
+int PrintOrRefuse(const Result<std::string>& text) {
+  if (!text.ok()) return Refuse(text.status());
+  return std::fputs(text->c_str(), stdout) < 0 ? 2 : 0;
+}
+
+int Serve(ServeArguments& arguments) {
+  NoteTyped(&arguments);
+  if (arguments.example) return PrintOrRefuse(ExampleFile(arguments.settings));
+  const Status filled = FillSettings(arguments.config_file, &arguments.settings);
+  if (!filled.ok()) return Refuse(filled);
+  if (arguments.check) return PrintOrRefuse(CheckSettings(arguments.settings));
+  const Result<server::ServeConfig> config = server::Validate(arguments.settings.flags);
+  if (!config.ok()) return Refuse(config.status());
+  const Status ended = server::RunNode(*config);
+  return ended.ok() ? 0 : Refuse(ended);
+}
+
+}  // namespace
+
+void AddServe(CLI::App& app, Action* action) {
+  auto arguments = std::make_shared<ServeArguments>();
+  CLI::App* serve = app.add_subcommand("serve", "Run one member. Without flags: a lone server on 127.0.0.1:2379.");
+  for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
+    CLI::Option* option =
+        serve->add_option("--" + std::string(spec.name), arguments->settings.flags.*spec.field, std::string(spec.help));
+    if (spec.kind == server::FlagKind::kSwitch) option->expected(0, 1);
+    if (server::TitleOf(spec.group).empty()) option->group("");
+    arguments->options[spec.name] = option;
+  }
+  serve->add_option("--config", arguments->config_file, "a TOML file with these flags")
+      ->envname("QUORATE_CONFIG")
+      ->group("Settings");
+  serve->add_flag("--check-config", arguments->check, "say what would run and where each value comes from, and end")
+      ->group("Settings");
+  serve->add_flag("--example-config", arguments->example, "print a file for --config with every flag, and end")
+      ->group("Settings");
+  serve->get_help_ptr()->group("Settings");
+  serve->set_help_all_flag("--help-all", "every flag in full")->group("Settings");
+  serve->footer(
+      "Flags beat environment variables (--data-dir is QUORATE_DATA_DIR) beat the file.\n"
+      "A cluster of three, one command on each machine:\n"
+      "  quorate serve --name n1 --listen-etcd 10.0.0.1:2379 \\\n"
+      "    --initial-cluster n1=10.0.0.1:2380,n2=10.0.0.2:2380,n3=10.0.0.3:2380");
+  serve->callback([arguments, action] { *action = [arguments] { return Serve(*arguments); }; });
+}
+
+}  // namespace quorate::cli

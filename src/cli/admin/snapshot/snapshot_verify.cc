@@ -1,0 +1,66 @@
+// `quorate snapshot verify`: proves that a backup can be restored and read.
+#include <CLI/CLI.hpp>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <system_error>
+#include <vector>
+
+#include "backup/restore/verify.h"
+#include "cli/admin/snapshot/backup_folder.h"
+#include "cli/admin/snapshot/snapshot_parts.h"
+#include "cli/common/connection.h"
+#include "cli/common/json.h"
+#include "cli/common/output.h"
+
+namespace quorate::cli {
+namespace {
+
+struct VerifyArguments {
+  std::string file;
+  std::string scratch = "/tmp";
+  bool json = false;
+};
+
+int RunVerify(const VerifyArguments& arguments) {
+  std::string file = arguments.file;
+  if (std::error_code ignored; std::filesystem::is_directory(file, ignored)) {
+    const std::vector<std::string> backups = BackupsIn(file);
+    if (backups.empty()) return Fail("snapshot verify", Status::NotFound("there is no backup in " + file));
+    file = backups.back();
+  }
+  const Result<server::VerifiedSnapshot> found = server::VerifySnapshot(file, arguments.scratch);
+  if (!found.ok()) return Fail("snapshot verify", found.status());
+  const std::string made = found->created_wall_ns == 0 ? "-" : FormatTime(found->created_wall_ns);
+  if (arguments.json) {
+    JsonObject line;
+    line.AddBytes("file", file).Add("revision", std::int64_t{found->revision}).Add("time", made);
+    if (found->spaces != 0) line.Add("spaces", found->spaces);
+    PrintLine(line.Add("keys", found->keys).Add("value_bytes", found->value_bytes).Add("leases", found->leases).Line());
+  } else {
+    PrintLine(file + " was restored and read: revision " + std::to_string(found->revision) + ", keys " +
+              std::to_string(found->keys) + ", bytes of values " + std::to_string(found->value_bytes) + ", leases " +
+              std::to_string(found->leases) + ", made " + made +
+              (found->spaces == 0 ? "" : ", spaces " + std::to_string(found->spaces)));
+  }
+  return kExitGood;
+}
+
+}  // namespace
+
+void AddSnapshotVerify(CLI::App& snapshot, Action* action) {
+  auto arguments = std::make_shared<VerifyArguments>();
+  CLI::App* verify = snapshot.add_subcommand("verify", "Restore a snapshot into a scratch place and read it.");
+  verify->add_option("FILE", arguments->file, "a snapshot, or a folder of backups for its newest")->required();
+  verify->add_option("--scratch", arguments->scratch, "a folder with room for twice the file")
+      ->envname("TMPDIR")
+      ->capture_default_str();
+  verify->add_flag("--json", arguments->json, "one JSON object, for scripts");
+  verify->footer(
+      "Needs no cluster and opens no port. Exit status 1 when it does not work.\n"
+      "Example:\n"
+      "  quorate snapshot verify /var/backups/quorate");
+  verify->callback([arguments, action] { *action = [arguments] { return RunVerify(*arguments); }; });
+}
+
+}  // namespace quorate::cli

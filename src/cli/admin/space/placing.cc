@@ -1,0 +1,140 @@
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <memory>
+#include <thread>
+
+#include "cli/admin/space/space_command.h"
+#include "cli/admin/space/space_print.h"
+#include "cli/admin/space/spaces_client.h"
+
+namespace quorate::cli::space {
+namespace {
+
+constexpr std::chrono::milliseconds kBetweenLooks(50);
+constexpr int kStuckLooksMax = 200;
+
+Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
+  v1::SpaceResponse now;
+  for (;; std::this_thread::sleep_for(kBetweenLooks)) {
+    Status begun = spaces.Write("Move", move, &now);
+    // Not by its code: a full disk has the same, and does not pass.
+    if (begun.message().find("other copies are moving") == std::string::npos) return begun;
+  }
+}
+
+// A large copy takes as long as it takes, while its leader and its node are there.
+Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
+  for (int stuck = 0; stuck < kStuckLooksMax; std::this_thread::sleep_for(kBetweenLooks)) {
+    const Result<v1::SpaceInfo> now = spaces.Describe(move.name());
+    if (!now.ok()) return now.status();
+    const auto there = std::find_if(now->copies().begin(), now->copies().end(),
+                                    [&](const auto& copy) { return copy.node() == move.to(); });
+    if (there == now->copies().end() || now->state() == "deleting") break;
+    if (move.leader() ? now->leader() == move.to() : now->state() == "serving" || now->state() == "degraded")
+      return Status::Ok();
+    if (move.leader()) RETURN_IF_ERROR(BeginMove(move, spaces));
+    stuck = now->state() == "moving" && there->role() != "unreachable" && there->role() != "broken" ? 0 : stuck + 1;
+  }
+  return Status::FailedPrecondition("the move to " + move.to() + " does not get on: quorate space describe " +
+                                    move.name());
+}
+
+Status MoveOne(const v1::SpaceMove& move, SpacesClient& spaces) {
+  if (move.leader() == !move.from().empty()) return Status::InvalidArgument("say what moves: --from NODE, or --leader");
+  RETURN_IF_ERROR(BeginMove(move, spaces));
+  RETURN_IF_ERROR(AwaitMove(move, spaces));
+  return spaces.Show(move, MoveText(move));
+}
+
+Status ShowBalance(SpacesClient& spaces) {
+  v1::BalanceResponse plan;
+  RETURN_IF_ERROR(spaces.Read("Balance", v1::ListSpacesRequest(), &plan));
+  std::string text;
+  for (const v1::SpaceMove& move : plan.moves()) text += MoveText(move);
+  return spaces.Show(plan, text + (text.empty() ? "The nodes carry alike.\n" : "Nothing was moved.\n"));
+}
+
+bool IsDeleted(const std::string& name, SpacesClient& spaces) {
+  const Result<v1::SpaceInfo> now = spaces.Describe(name);
+  return now.ok() ? now->state() == "deleting" : now.status().code() == StatusCode::kNotFound;
+}
+
+// Leaders are planned when the copies have arrived: some have changed by then. The fleet lives on meanwhile, so a move
+// that is refused holds up no other.
+Status MakeBalance(SpacesClient& spaces) {
+  v1::BalanceResponse done;
+  int left_out = 0;
+  const auto pass_over = [&](const v1::SpaceMove& move, const Status& status) {
+    if (status.code() != StatusCode::kNotFound && status.code() != StatusCode::kFailedPrecondition) return status;
+    if (IsDeleted(move.name(), spaces)) return Status::Ok();
+    std::fprintf(stderr, "%s: %s\n", move.name().c_str(), status.message().c_str());
+    ++left_out;
+    return Status::Ok();
+  };
+  for (const bool leaders : {false, true}) {
+    v1::BalanceResponse plan;
+    RETURN_IF_ERROR(spaces.Read("Balance", v1::ListSpacesRequest(), &plan));
+    const int first = done.moves_size();
+    for (const v1::SpaceMove& move : plan.moves()) {
+      if (move.leader() && !leaders) break;
+      if (!spaces.json()) RETURN_IF_ERROR(spaces.Show(move, MoveText(move)));
+      const Status begun = BeginMove(move, spaces);
+      if (begun.ok()) *done.add_moves() = move;
+      RETURN_IF_ERROR(pass_over(move, begun));
+    }
+    for (int i = first; i < done.moves_size(); ++i)
+      RETURN_IF_ERROR(pass_over(done.moves(i), AwaitMove(done.moves(i), spaces)));
+  }
+  if (left_out != 0) return Status::FailedPrecondition("moves that were not made: " + std::to_string(left_out));
+  return spaces.Show(done, "The nodes carry alike.\n");
+}
+
+Status ShowNodes(const v1::FleetPolicyRequest& change, SpacesClient& spaces) {
+  Result<v1::ListSpacesResponse> list = change.ByteSizeLong() == 0 ? spaces.List() : v1::ListSpacesResponse();
+  if (!list.ok()) return list.status();
+  if (change.ByteSizeLong() != 0) RETURN_IF_ERROR(spaces.Write("SetPolicy", change, &*list));
+  list->clear_spaces();
+  return spaces.Show(*list, NodesTable(*list));
+}
+
+void AddNodes(CLI::App& space, Action* action) {
+  const auto change = std::make_shared<v1::FleetPolicyRequest>();
+  const auto run = [change](SpacesClient& spaces) { return ShowNodes(*change, spaces); };
+  CLI::App& nodes =
+      AddCommand(space, "nodes", "Show what each node carries; set when and how fast copies move.", action, run);
+  nodes.add_option_function<std::uint32_t>(
+      "--replace-after", [change](std::uint64_t seconds) { change->set_replace_after_ms(seconds * 1'000); },
+      "a silent node's copies are made elsewhere after this; 0: never (at first: 10m)");
+  nodes.add_option_function<std::uint32_t>(
+      "--moves-at-once", [change](std::uint32_t moves) { change->set_moves_at_once(moves); },
+      "how many spaces (at first: 16)");
+  CLI::App& node = AddCommand(space, "node", "Put a node into a zone, or empty it.", action, run);
+  node.add_option("NAME", *change->mutable_node(), "of the member")->required();
+  node.add_option_function<std::string>(
+      "--zone", [change](const std::string& zone) { change->set_zone(zone); }, "its rack or site; '' for none");
+  node.add_flag_function(
+      "--drain", [change](std::int64_t times) { change->set_drain(times > 0); },
+      "move its copies away; --drain=false lets it have some again");
+}
+
+}  // namespace
+
+void AddPlacing(CLI::App& space, Action* action) {
+  const auto dry = std::make_shared<bool>(false);
+  AddCommand(space, "balance", "Spread copies and leaders by load and size, and show each move.", action,
+             [dry](SpacesClient& spaces) { return *dry ? ShowBalance(spaces) : MakeBalance(spaces); })
+      .add_flag("--dry-run", *dry, "only show what it would move");
+  const auto asked = std::make_shared<v1::SpaceMove>();
+  CLI::App& move = AddCommand(space, "move", "Move one copy, or let another lead.", action,
+                              [asked](SpacesClient& spaces) { return MoveOne(*asked, spaces); });
+  move.add_option("NAME", *asked->mutable_name(), "of the space")->required();
+  move.add_option("--from", *asked->mutable_from(), "the node that gives its copy up");
+  move.add_option("--to", *asked->mutable_to(), "the node that gets it")->required();
+  move.add_flag_callback(
+      "--leader", [asked] { asked->set_leader(true); }, "the copy that is there leads; none moves");
+  AddNodes(space, action);
+}
+
+}  // namespace quorate::cli::space

@@ -1,0 +1,98 @@
+#include "cli/admin/space/space_print.h"
+
+#include "base/quantities.h"
+#include "cli/common/json.h"
+#include "cli/common/output.h"
+#include "cli/common/table.h"
+
+namespace quorate::cli::space {
+namespace {
+
+std::string InUnits(std::uint64_t bytes) {
+  constexpr std::uint64_t kKi = 1024;
+  for (const char* unit : {" B", " KiB", " MiB"}) {
+    if (bytes < kKi || (bytes < 10 * kKi && bytes % kKi != 0)) return std::to_string(bytes) + unit;
+    bytes /= kKi;
+  }
+  return std::to_string(bytes) + " GiB";
+}
+
+std::string OrDash(const std::string& text) {
+  return text.empty() ? "-" : Printable(text);
+}
+
+std::string QuotaText(const v1::SpaceInfo& space) {
+  return space.settings().quota_bytes() == 0 ? "none" : InUnits(space.settings().quota_bytes());
+}
+
+std::string StateText(const v1::SpaceInfo& space) {
+  return space.state() + (space.alarmed() ? ", alarm" : "");
+}
+
+}  // namespace
+
+std::string NodesOf(const v1::SpaceInfo& space) {
+  std::string names;
+  for (const auto& copy : space.copies()) names.append(names.empty() ? "" : ",").append(copy.node());
+  return OrDash(names);
+}
+
+std::string SpaceText(const v1::SpaceInfo& space) {
+  const v1::SpaceRequest& settings = space.settings();
+  Table facts({"space", settings.name()});
+  const auto add = [&facts](const char* name, const std::string& value) {
+    if (!value.empty()) facts.Add({name, Printable(value)});
+  };
+  add("id", Hex(space.id()));
+  add("created", FormatTime(space.created_unix_ms() * 1'000'000));
+  add("state", StateText(space));
+  add("protocol", settings.protocol());
+  add("copies", std::to_string(settings.copies()) + (settings.across_zones() ? ", each in another zone" : ""));
+  add("only on", settings.nodes());
+  add("size", InUnits(space.size_bytes()));
+  add("quota", QuotaText(space));
+  add("revision", std::to_string(space.revision()));
+  add("load", std::to_string(space.load()) + " a second");
+  add("etcd port", settings.listen());
+  add("ZooKeeper port", settings.listen_zookeeper());
+  add("Consul port", settings.listen_consul());
+  add("DNS port", settings.listen_dns());
+  Table copies({"NODE", "ROLE", "APPLIED", ""});
+  for (const auto& copy : space.copies()) {
+    copies.Add({OrDash(copy.node()), copy.role(), std::to_string(copy.applied()),
+                copy.asleep() ? "asleep" : Printable(copy.trouble())});
+  }
+  return facts.Text() + "\n" + copies.Text();
+}
+
+std::string SpacesTable(const v1::ListSpacesResponse& list) {
+  if (list.spaces().empty()) return "There is no space but default. To make one: quorate space create NAME\n";
+  Table table({"SPACE", "STATE", "PROTOCOL", "LEADER", "COPIES", "SIZE", "QUOTA", "LOAD", "PORT"});
+  for (const v1::SpaceInfo& space : list.spaces()) {
+    table.Add({space.settings().name(), StateText(space), space.settings().protocol(), OrDash(space.leader()),
+               NodesOf(space), InUnits(space.size_bytes()), QuotaText(space), std::to_string(space.load()) + "/s",
+               OrDash(space.settings().listen())});
+  }
+  return table.Text();
+}
+
+std::string NodesTable(const v1::ListSpacesResponse& list) {
+  Table table({"NODE", "STATE", "ZONE", "COPIES", "LEADS", "SIZE", "LOAD"});
+  for (const auto& node : list.nodes()) {
+    table.Add({OrDash(node.name()), node.state(), OrDash(node.zone()), std::to_string(node.copies()),
+               std::to_string(node.leaders()), InUnits(node.size_bytes()), std::to_string(node.load()) + "/s"});
+  }
+  const std::string when = list.replace_after_ms() == 0
+                               ? "only when it is removed"
+                               : "after " + std::to_string(list.replace_after_ms() / 1'000) + " s";
+  return table.Text() + "\nA silent node's copies are made elsewhere " + when +
+         ". Spaces that move at once: " + std::to_string(list.moves_at_once()) + ".\n";
+}
+
+std::string MoveText(const v1::SpaceMove& move) {
+  return Printable(move.name() + (move.leader() ? ": leader" : ": copy") +
+                   (move.from().empty() ? "" : " from " + move.from()) + " to " + move.to()) +
+         "\n";
+}
+
+}  // namespace quorate::cli::space

@@ -1,0 +1,117 @@
+#include "cli/admin/space/spaces_client.h"
+
+#include <CLI/CLI.hpp>
+#include <chrono>
+#include <cstdio>
+#include <memory>
+#include <thread>
+#include <utility>
+
+#include "frontend/json/writer.h"
+
+namespace quorate::cli::space {
+namespace {
+
+std::string SpacesPath(const char* method) {
+  return std::string("/quorate.v1.Spaces/") + method;
+}
+
+Status InOwnWords(const Status& status) {
+  if (status.code() != StatusCode::kUnimplemented) return status;
+  return Status::FailedPrecondition(
+      "this member does not know spaces, or this is not its client port: spaces take Quorate 0.5 or later on all "
+      "members");
+}
+
+}  // namespace
+
+Status SpacesClient::Read(const char* method, const google::protobuf::Message& request,
+                          google::protobuf::Message* response) {
+  return InOwnWords(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kRead));
+}
+
+Status SpacesClient::Write(const char* method, const google::protobuf::Message& request,
+                           google::protobuf::Message* response) {
+  return InOwnWords(client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kWrite));
+}
+
+Result<v1::SpaceInfo> SpacesClient::Describe(const std::string& name) {
+  v1::SpaceRequest request;
+  request.set_name(name);
+  v1::SpaceResponse response;
+  RETURN_IF_ERROR(Read("Describe", request, &response));
+  return response.space();
+}
+
+// A list is wanted most when the cluster has no leader.
+Result<v1::ListSpacesResponse> SpacesClient::List() {
+  const Result<etcdserverpb::StatusResponse> member = client_.MemberStatus();
+  if (!member.ok()) return member.status();
+  v1::ListSpacesRequest request;
+  request.set_serializable(member->leader() == 0);
+  if (request.serializable()) std::fputs("The cluster has no leader: this is what one member knows.\n", stderr);
+  v1::ListSpacesResponse response;
+  RETURN_IF_ERROR(Read("List", request, &response));
+  return response;
+}
+
+bool SpacesClient::AwaitEnd(const std::string& name, std::uint64_t id) {
+  constexpr int kLooksMax = 200;
+  for (int look = 0; look < kLooksMax; ++look) {
+    const Result<v1::SpaceInfo> now = Describe(name);
+    if (!now.ok()) return now.status().code() == StatusCode::kNotFound;
+    if (now->id() != id) return true;
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+  return false;
+}
+
+Status SpacesClient::Show(const google::protobuf::Message& message, const std::string& text) const {
+  std::string line;
+  if (json_) frontend::json::AppendMessage(message, &line);
+  const bool written = std::fputs((json_ ? line + "\n" : text).c_str(), stdout) >= 0 && std::fflush(stdout) == 0;
+  return written ? Status() : Status::Internal("cannot write to standard output");
+}
+
+CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action* action,
+                     std::function<Status(SpacesClient&)> run) {
+  const auto arguments = std::make_shared<ConnectionArguments>();
+  CLI::App& command = *space.add_subcommand(name, help);
+  AddConnectionOptions(command, arguments.get());
+  command.remove_option(command.get_option("--space"));  // these are asked in default, whatever QUORATE_SPACE says
+  const Action act = [arguments, run = std::move(run), typed = std::string("space ") + name] {
+    arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
+    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(*arguments);
+    if (!client.ok()) return FailToRun(typed, client.status().message());
+    SpacesClient spaces(**client, arguments->json);
+    const Status status = run(spaces);
+    return status.ok() ? kExitGood : Fail(typed, status);
+  };
+  command.callback([action, act] { *action = act; });
+  return command;
+}
+
+void AddSettings(CLI::App& command, v1::SpaceRequest* request) {
+  const auto text = [&](const char* flag, std::string* (v1::SpaceRequest::*field)(), const char* help) {
+    command.add_option_function<std::string>(
+        flag, [request, field](const std::string& given) { *(request->*field)() = given; }, help);
+  };
+  text("--protocol", &v1::SpaceRequest::mutable_protocol, "raft, paxos or zab, for good (default: the cluster's)");
+  command
+      .add_option_function<std::uint32_t>(
+          "--copies", [request](std::uint32_t copies) { request->set_copies(copies); }, "how many (default: 3)")
+      ->check(CLI::Range(1, 9));
+  text("--on", &v1::SpaceRequest::mutable_nodes, "the nodes that may have a copy, between commas; '' for any");
+  command.add_flag_function(
+      "--across-zones", [request](std::int64_t times) { request->set_across_zones(times > 0); },
+      "no two copies in one zone");
+  command.add_option_function<std::int64_t>(
+      "--quota", [request](std::int64_t bytes) { request->set_quota_bytes(bytes); },
+      "of keys and their history; 0 for none (default: the cluster's)");
+  text("--listen", &v1::SpaceRequest::mutable_listen, ":PORT that every node opens for its etcd clients; '' for none");
+  text("--listen-zookeeper", &v1::SpaceRequest::mutable_listen_zookeeper, "the same for ZooKeeper's");
+  text("--listen-consul", &v1::SpaceRequest::mutable_listen_consul, "the same for Consul's");
+  text("--listen-dns", &v1::SpaceRequest::mutable_listen_dns, "the same for DNS");
+}
+
+}  // namespace quorate::cli::space

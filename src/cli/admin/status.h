@@ -1,0 +1,11 @@
+// What `quorate status` does, for `quorate endpoint status` too. Thread rule: blocks.
+#pragma once
+
+#include "cli/common/connection.h"
+
+namespace quorate::cli {
+
+// Prints the table, or --json's lines, and returns the exit status.
+int RunStatus(const ConnectionArguments& arguments);
+
+}  // namespace quorate::cli

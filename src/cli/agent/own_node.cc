@@ -1,0 +1,53 @@
+#include "cli/agent/own_node.h"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/host_name.hpp>
+#include <boost/asio/ip/udp.hpp>
+
+#include "cli/common/output.h"
+#include "frontend/consul/parse.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+// To connect a socket of UDP chooses the route and sends nothing.
+Result<std::string> AddressTowards(const ConnectionArguments& connection) {
+  using boost::asio::ip::udp;
+  const Result<std::vector<client::Endpoint>> servers = Endpoints(connection);
+  RETURN_IF_ERROR(servers.status());
+  boost::asio::io_context context;
+  boost::system::error_code error;
+  for (const client::Endpoint& server : *servers) {
+    for (const auto& found : udp::resolver(context).resolve(server.host, std::to_string(server.port), error)) {
+      udp::socket socket(context);
+      socket.connect(found.endpoint(), error);
+      if (!error) return socket.local_endpoint(error).address().to_string();
+    }
+  }
+  return Status::Unavailable("there is no way to a server (" + error.message() +
+                             "); to start anyway, give --advertise");
+}
+
+}  // namespace
+
+Result<coord::consul::Node> OwnNode(const AgentArguments& arguments) {
+  coord::consul::Node node{arguments.node.empty() ? boost::asio::ip::host_name() : arguments.node};
+  if (Printable(Trim(node.name)) != node.name) return Status::InvalidArgument("--node: that is no name");
+  for (const std::string& pair : arguments.node_meta) {
+    const std::size_t between = pair.find_first_of("=:");
+    if (between == std::string::npos) return Status::InvalidArgument("--node-meta: \"" + pair + "\" is not KEY=VALUE");
+    node.meta.push_back({pair.substr(0, between), pair.substr(between + 1)});
+  }
+  const std::string fault = frontend::consul::FaultOfMeta(node.meta);
+  if (!fault.empty()) return Status::InvalidArgument("--node-meta: " + fault);
+  if (frontend::consul::IsAnyAddress(arguments.advertise) || env::ParseHostPort(arguments.advertise).ok()) {
+    return Status::InvalidArgument("--advertise: give the address at which others reach this host, without a port");
+  }
+  const Result<std::string> address =
+      arguments.advertise.empty() ? AddressTowards(arguments.servers.connection) : arguments.advertise;
+  RETURN_IF_ERROR(address.status());
+  node.address = *address;
+  return node;
+}
+
+}  // namespace quorate::cli::consul

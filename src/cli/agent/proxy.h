@@ -1,0 +1,42 @@
+// Proxy: the agent's port. Every request goes to a server, which answers /v1/agent for the agent's node and judges all
+// rights; of registrations that it has accepted, LocalChecks is told before the client.
+//
+// Owned by the agent, in its thread. Invariant: no client's request is given the agent's own token.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "cli/agent/local_checks.h"
+#include "cli/common/consul/servers.h"
+#include "net/http/http_server.h"
+
+namespace quorate::cli::consul {
+
+class Proxy final : public net::HttpService {
+ public:
+  using Answer = std::function<void(net::HttpResponse)>;
+  struct Host {
+    std::string node;
+    std::string default_token;           // for requests that have none
+    std::function<void(Answer)> reload;  // the files
+    std::function<void()> left;          // the node is deregistered
+  };
+
+  Proxy(Servers& servers, LocalChecks& checks, Host host);
+
+  // A read ends with its client; a write is seen through, so that no registration is missed.
+  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+  void Handle(const net::HttpRequest& request, Answer done) override;
+
+ private:
+  Question Onward(net::HttpRequest request) const;
+  Status OnAccepted(const net::HttpRequest& request);
+
+  Servers& servers_;
+  LocalChecks& checks_;
+  const Host host_;
+};
+
+}  // namespace quorate::cli::consul

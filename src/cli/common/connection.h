@@ -1,0 +1,74 @@
+// What every client command has in common: --endpoints, --timeout, --json, the client made from them, and the exit
+// status of a failure. Called by every command that asks a server. Thread rule: one thread.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "cli/common/fence_flags.h"
+#include "client/etcd_client.h"
+
+namespace CLI {
+class App;
+}
+
+namespace quorate::cli {
+
+inline constexpr int kExitGood = 0;
+inline constexpr int kExitRefused = 1;      // the server or a check said no
+inline constexpr int kExitCouldNotRun = 2;  // bad input, or nobody there
+
+struct ConnectionArguments {
+  std::string endpoints = "127.0.0.1:2379";
+  double timeout_seconds = 5;
+  bool patient = false;  // client::ClientOptions::patient
+  bool json = false;
+  std::string write_out;  // etcdctl's --write-out, where a command knows it (output.h)
+  bool hex = false;       // etcdctl's --hex
+  std::string cacert;
+  std::string cert;
+  std::string key;
+  bool insecure_skip_verify = false;
+  std::string user;  // NAME or NAME:PASSWORD
+  std::string password;
+  std::string space;
+  FenceArguments fence;  // of the commands that write
+
+  std::uint64_t timeout_ns() const { return static_cast<std::uint64_t>(timeout_seconds * 1e9); }
+};
+
+// The environment variable that may say what a flag does not: QUORATE_NAME, or ETCDCTL_NAME where only that is set.
+std::string Variable(const std::string& name);
+
+// Registers the flags for TLS and for a user: --cacert and so on, --dest-cacert when `of` is "dest-".
+void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
+// The same of --space.
+void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
+// Registers --endpoints, those flags and --json, and --timeout with its default.
+void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments);
+void AddConnectionOptions(CLI::App& command, ConnectionArguments* arguments);
+
+// A user's password that was not given is asked for.
+Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments);
+Result<std::vector<client::Endpoint>> Endpoints(const ConnectionArguments& arguments);
+Result<std::unique_ptr<client::EtcdClient>> MakeClient(const ConnectionArguments& arguments);
+
+// Called as etcdctl, the program says what went wrong as that does. Set once, before anything is said.
+void SpeakAsEtcdctl();
+bool SpeaksAsEtcdctl();
+// A failure in the words of etcd's own client. What they leave out, why no member was reached, goes to standard error
+// before, in the form of that client's log.
+std::string EtcdctlWords(const Status& status);
+
+// Says on standard error what went wrong and returns the exit status. Of a call without an answer also which of the
+// members that this thread's clients were made for give one (connection_report.h).
+int Fail(const std::string& command, const Status& status);
+int FailToRun(const std::string& command, const std::string& why);
+
+// True when no member was reached: nothing was asked, so the answer is not the server's.
+bool IsNobodyThere(const Status& status);
+
+}  // namespace quorate::cli

@@ -1,0 +1,116 @@
+#include "cli/common/json.h"
+
+#include <cstdio>
+
+#include "base/base64.h"
+#include "frontend/json/utf8.h"
+
+namespace quorate::cli {
+
+bool IsUtf8(std::string_view bytes) {
+  while (!bytes.empty()) {
+    const frontend::json::Utf8 character = frontend::json::DecodeUtf8(bytes);
+    if (!character.valid) return false;
+    bytes.remove_prefix(character.length);
+  }
+  return true;
+}
+
+std::string Base64(std::string_view bytes) {
+  std::string out;
+  AppendBase64(bytes, &out);
+  return out;
+}
+
+std::string JsonString(std::string_view utf8) {
+  std::string out = "\"";
+  for (const char c : utf8) {
+    switch (c) {
+      case '"':
+        out += "\\\"";
+        break;
+      case '\\':
+        out += "\\\\";
+        break;
+      case '\n':
+        out += "\\n";
+        break;
+      case '\r':
+        out += "\\r";
+        break;
+      case '\t':
+        out += "\\t";
+        break;
+      default:
+        if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
+          char escape[8];
+          std::snprintf(escape, sizeof escape, "\\u%04x", static_cast<unsigned>(c));
+          out += escape;
+        } else {
+          out += c;
+        }
+    }
+  }
+  return out + "\"";
+}
+
+std::string Hex(std::uint64_t id) {
+  char text[17];
+  std::snprintf(text, sizeof text, "%llx", static_cast<unsigned long long>(id));
+  return text;
+}
+
+JsonObject& JsonObject::AddRaw(std::string_view name, std::string_view json) {
+  if (!members_.empty()) members_ += ',';
+  members_.append(JsonString(name)).append(":").append(json);
+  return *this;
+}
+
+JsonObject& JsonObject::Add(std::string_view name, std::string_view text) {
+  return IsUtf8(text) ? AddRaw(name, JsonString(text)) : AddBytes(name, text);
+}
+
+JsonObject& JsonObject::Add(std::string_view name, bool value) {
+  return AddRaw(name, value ? "true" : "false");
+}
+
+JsonObject& JsonObject::Add(std::string_view name, std::int64_t value) {
+  return AddRaw(name, std::to_string(value));
+}
+
+JsonObject& JsonObject::Add(std::string_view name, std::uint64_t value) {
+  return AddRaw(name, std::to_string(value));
+}
+
+JsonObject& JsonObject::Add(std::string_view name, double value) {
+  char text[64];
+  std::snprintf(text, sizeof text, "%.3f", value);
+  return AddRaw(name, text);
+}
+
+JsonObject& JsonObject::Add(std::string_view name, const JsonObject& value) {
+  return AddRaw(name, value.Line());
+}
+
+JsonObject& JsonObject::Add(std::string_view name, const std::vector<JsonObject>& values) {
+  std::string list;
+  for (const JsonObject& value : values) list += (list.empty() ? "" : ",") + value.Line();
+  return AddRaw(name, "[" + list + "]");
+}
+
+JsonObject& JsonObject::Add(std::string_view name, const std::vector<std::string>& texts) {
+  std::string list;
+  for (const std::string& text : texts) list += (list.empty() ? "" : ",") + JsonString(text);
+  return AddRaw(name, "[" + list + "]");
+}
+
+JsonObject& JsonObject::AddBytes(std::string_view name, std::string_view bytes) {
+  if (IsUtf8(bytes)) return AddRaw(name, JsonString(bytes));
+  return AddRaw(std::string(name) + "_base64", JsonString(Base64(bytes)));
+}
+
+JsonObject& JsonObject::AddHex(std::string_view name, std::uint64_t id) {
+  return AddRaw(name, JsonString(Hex(id)));
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,54 @@
+#include "cli/common/subprocess.h"
+
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+
+namespace quorate::cli {
+
+Subprocess::Subprocess(const std::vector<std::string>& command, const std::vector<std::string>& more) {
+  std::vector<std::string> words = command;
+  std::vector<std::string> environment;
+  for (char** variable = environ; *variable != nullptr; ++variable) environment.emplace_back(*variable);
+  environment.insert(environment.end(), more.begin(), more.end());
+  const auto pointers = [](std::vector<std::string>* texts) {
+    std::vector<char*> list;
+    for (std::string& text : *texts) list.push_back(text.data());
+    list.push_back(nullptr);
+    return list;
+  };
+  std::vector<char*> arguments = pointers(&words);
+  std::vector<char*> variables = pointers(&environment);
+  const int failed = posix_spawnp(&pid_, arguments[0], nullptr, nullptr, arguments.data(), variables.data());
+  if (failed != 0) {
+    error_ = command[0] + ": " + std::strerror(failed);
+    ended_ = true;
+  }
+}
+
+bool Subprocess::Ended() {
+  if (!ended_) ended_ = waitpid(pid_, &status_, WNOHANG) == pid_;
+  return ended_;
+}
+
+void Subprocess::Signal(int signal) {
+  if (!Ended()) kill(pid_, signal);
+}
+
+int Subprocess::WaitForEnd() {
+  while (!ended_) {
+    const pid_t waited = waitpid(pid_, &status_, 0);
+    ended_ = waited == pid_ || (waited < 0 && errno != EINTR);
+  }
+  return ExitStatus();
+}
+
+int Subprocess::ExitStatus() const {
+  return WIFSIGNALED(status_) ? 128 + WTERMSIG(status_) : WEXITSTATUS(status_);
+}
+
+}  // namespace quorate::cli

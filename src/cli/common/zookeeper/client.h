@@ -1,0 +1,72 @@
+// Client: one session with a server of ZooKeeper's protocol, over one connection. Requests may be pipelined.
+//
+// For `quorate znode` and `quorate import zookeeper`. Thread rule: one thread; nothing happens between its calls.
+// Invariant: it sends nothing twice. After a failure it is of no more use, and its owner makes another.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cli/common/connection.h"
+#include "cli/common/zookeeper/link.h"
+#include "frontend/zookeeper/jute.h"
+
+namespace quorate::cli::zookeeper {
+
+using frontend::zookeeper::Code;
+using frontend::zookeeper::JuteReader;
+using frontend::zookeeper::JuteWriter;
+using frontend::zookeeper::Op;
+
+struct Ensemble {
+  std::vector<client::Endpoint> servers;
+  std::string login;  // NAME:PASSWORD of the scheme digest, or empty
+  Milliseconds patience{};
+};
+Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments);
+
+class Client {
+ public:
+  struct Answer {
+    Code code = Code::kOk;
+    std::string body;
+  };
+  struct Event {
+    std::int32_t type = 0;
+    std::string path;
+  };
+
+  static Result<std::unique_ptr<Client>> Open(const Ensemble& ensemble);  // with the first that serves
+  explicit Client(std::unique_ptr<Link> link) : link_(std::move(link)) {}
+  ~Client();  // ends the session
+
+  // Begins a request, whose fields the caller appends. It is sent when an answer is asked for.
+  JuteWriter Ask(Op op);
+  Result<Answer> Next();  // to the oldest request without one
+  Result<Answer> AddWatch(const std::string& path, bool recursive);
+  // Those that have come, or come within a moment; keeps the session alive. REQUIRES that all is answered.
+  Result<std::vector<Event>> Events();
+
+  Revision seen() const { return seen_; }  // the highest zxid
+  Status Garbled() const { return link_->Failure("its answer cannot be read"); }
+
+ private:
+  Status Greet(const std::string& login);
+  void EndRequest();
+  Result<bool> Take(Answer* answer);  // false: it was an event
+
+  const std::unique_ptr<Link> link_;
+  std::string request_, output_;
+  std::vector<Event> events_;
+  std::int32_t xid_ = 0;
+  int unanswered_ = 0;
+  Revision seen_ = 0;
+  Milliseconds timeout_{};  // of the session; 0: there is none
+  std::chrono::steady_clock::time_point spoke_;
+};
+
+}  // namespace quorate::cli::zookeeper

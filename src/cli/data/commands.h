@@ -1,0 +1,17 @@
+// The commands that read and write data.
+#pragma once
+
+#include "cli/common/action.h"
+
+namespace quorate::cli {
+
+void AddKv(CLI::App& app, Action* action, const std::vector<std::string>* tail);
+void AddShortKv(CLI::App& app, Action* action, const std::vector<std::string>* tail);
+void AddWatch(CLI::App& app, Action* action, const std::vector<std::string>* tail);
+void AddLease(CLI::App& app, Action* action);
+void AddLock(CLI::App& app, Action* action, const std::vector<std::string>* tail);
+void AddLocks(CLI::App& app, Action* action, const std::vector<std::string>* tail);
+void AddElect(CLI::App& app, Action* action);
+void AddDtx(CLI::App& app, Action* action);
+
+}  // namespace quorate::cli

@@ -1,0 +1,139 @@
+#include "cli/data/dtx_spaces.h"
+
+#include <cstdio>
+#include <vector>
+
+#include "base/quantities.h"
+#include "cli/common/json.h"
+#include "cli/common/output.h"
+#include "cli/data/endpoint_print.h"
+#include "client/ledger/space_steps.h"
+#include "dtx/host.h"
+#include "dtx/settings.h"
+#include "txn/sql/names.h"
+
+namespace quorate::cli {
+namespace {
+
+constexpr int kExitNotKnown = 3;
+
+Result<client::StoreAccess> AccessOf(RunArguments& arguments) {
+  if (!arguments.password_file.empty()) {
+    const Result<std::string> password = dtx::ReadSecret(arguments.password_file);
+    if (!password.ok()) return password.status();
+    arguments.password = *password;
+  }
+  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments);
+  if (!endpoints.ok()) return endpoints.status();
+  const Result<client::ClientOptions> options = OptionsOf(arguments);
+  if (!options.ok()) return options.status();
+  return client::StoreAccess{*endpoints, *options};
+}
+
+// A call that names a space reaches no other: so it names none, and --user signs in for the part of --space.
+void ReachOut(const std::string& own, client::StoreAccess* store, dtx::Steps* steps) {
+  for (client::Endpoint& member : store->endpoints) member.space.clear();
+  for (dtx::Steps::OfSpace& space : steps->spaces) {
+    if (space.part.space() != own || !space.user.empty()) continue;
+    space.user = store->options.user;
+    space.password = store->options.password;
+  }
+  store->options.user.clear();
+}
+
+int TellEnd(const std::string& id, int exit, bool json) {
+  const bool known = exit != kExitNotKnown;
+  const bool committed = exit == kExitGood;
+  if (json) {
+    PrintLine(JsonObject().Add("id", id).Add("outcome", committed ? "commit" : known ? "abort" : "unknown").Line());
+  } else if (known) {
+    PrintLine(committed ? "committed" : "aborted: nothing has changed");
+  } else {
+    PrintLine("not known yet: within the hour, run it again with --id " + id);
+  }
+  return exit;
+}
+
+void TellRead(const v1::PartResponse& part, bool json) {
+  if (part.responses_lost()) std::fprintf(stderr, "%s: what was read is too much to tell\n", part.space().c_str());
+  for (const etcdserverpb::ResponseOp& response : part.responses()) {
+    for (const mvccpb::KeyValue& kv : response.response_range().kvs()) {
+      JsonObject line;
+      line.Add("space", part.space()).AddBytes("key", kv.key()).AddBytes("value", kv.value());
+      line.Add("version", kv.version()).Add("mod_revision", kv.mod_revision());
+      PrintLine(json ? line.Line() : part.space() + ": " + Printable(kv.key()) + " = " + Printable(kv.value()));
+    }
+  }
+}
+
+int CarryOut(client::SpaceSteps& spaces, const RunArguments& arguments) {
+  const std::string id = arguments.id.empty() ? txn::MakeTransactionId(dtx::WallMs(), dtx::Random()) : arguments.id;
+  if (!arguments.json) PrintLine("transaction " + Printable(id));
+  std::fflush(stdout);
+  const Result<v1::RunResponse> answer = spaces.Run(id, arguments.commit == "classic");
+  if (!answer.ok()) {
+    const int exit = Fail("dtx run", answer.status());
+    if (spaces.may_have_run()) return TellEnd(id, kExitNotKnown, arguments.json);
+    // Under an id that others may have used, something may have changed all the same.
+    return exit == kExitRefused && arguments.id.empty() ? TellEnd(id, exit, arguments.json) : kExitCouldNotRun;
+  }
+  if (answer->repeated()) std::fputs("it was decided before\n", stderr);
+  if (!answer->succeeded()) std::fputs("a compare does not hold\n", stderr);
+  for (const v1::PartResponse& part : answer->parts()) TellRead(part, arguments.json);
+  return TellEnd(id, answer->succeeded() ? kExitGood : kExitRefused, arguments.json);
+}
+
+void PrintHeld(const v1::HeldPart& part, bool json) {
+  const std::string since = FormatTime(part.since_ms() * 1'000'000);
+  const std::vector<std::string> spaces(part.spaces().begin(), part.spaces().end());
+  std::vector<JsonObject> keys;
+  std::string lines;
+  for (const v1::HeldPart::Keys& held : part.keys()) {
+    keys.emplace_back().AddBytes("key", held.key()).AddBytes("end", held.range_end()).Add("written", held.written());
+    lines.append(held.written() ? "\n  writes " : "\n  reads ").append(Printable(held.key()));
+    if (!held.range_end().empty()) lines.append(" up to ").append(Printable(held.range_end()));
+  }
+  JsonObject line;
+  line.Add("id", part.id()).Add("outcome", "held").Add("space", part.space()).Add("since", since);
+  line.Add("spaces", spaces).Add("commit", part.commit()).Add("asked", part.asked()).Add("keys", keys);
+  PrintLine(json ? line.Line()
+                 : part.id() + " held   since " + since + " in " + part.space() + " spaces " + Joined(spaces, ",") +
+                       " commit " + part.commit() + " asked " + Printable(part.asked()) + lines);
+}
+
+}  // namespace
+
+int RunInSpaces(RunArguments arguments) {
+  const Result<std::uint64_t> limit_ns = ParseDuration(arguments.limit.empty() ? "30" : arguments.limit, kNsPerSecond);
+  if (!limit_ns.ok() || *limit_ns < kNsPerSecond || *limit_ns > 3'600 * kNsPerSecond) {
+    return FailToRun("dtx run", "--limit is 1 to 3600 seconds");
+  }
+  Result<dtx::Steps> steps = dtx::ReadSteps(arguments.steps, {}, arguments.space);
+  if (!steps.ok()) return FailToRun("dtx run", steps.status().message());
+  if (arguments.dry_run) {
+    for (const dtx::Steps::OfSpace& space : steps->spaces) PrintLine(dtx::Summary(space));
+    return kExitGood;
+  }
+  Result<client::StoreAccess> store = AccessOf(arguments);
+  if (!store.ok()) return FailToRun("dtx run", store.status().message());
+  if (!arguments.space.empty()) ReachOut(arguments.space, &*store, &*steps);
+  client::SpaceSteps spaces(*store, steps->spaces, *limit_ns / 1'000'000);
+  return CarryOut(spaces, arguments);
+}
+
+int ListHeld(client::EtcdClient& store, bool json) {
+  v1::ListHeldResponse held;
+  const Status asked = store.Invoke(client::path::kTransactionsListHeld, v1::ListHeldRequest(), &held,
+                                    client::EtcdClient::Effect::kRead);
+  if (asked.code() == StatusCode::kUnimplemented) return kExitGood;  // a store without spaces
+  if (asked.code() == StatusCode::kPermissionDenied) {
+    std::fputs("what transactions hold in spaces is shown to root only\n", stderr);
+    return kExitGood;
+  }
+  if (!asked.ok()) return Fail("dtx ls", asked);
+  for (const v1::HeldPart& part : held.parts()) PrintHeld(part, json);
+  for (const std::string& space : held.unheard()) std::fprintf(stderr, "%s did not say what it holds\n", space.c_str());
+  return held.unheard().empty() ? kExitGood : kExitRefused;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,65 @@
+#include "cli/data/endpoint_print.h"
+
+#include <array>
+#include <cmath>
+#include <cstdio>
+
+#include "cli/common/fields.h"
+#include "cli/common/json.h"
+
+namespace quorate::cli {
+namespace {
+
+std::string YesText(bool value) {
+  return value ? "true" : "false";
+}
+
+}  // namespace
+
+std::string FieldLine(const std::string& name, const std::string& value) {
+  return "\"" + name + "\" : " + value + "\n";
+}
+
+std::string Joined(const std::vector<std::string>& parts, const std::string& between) {
+  std::string text;
+  for (std::size_t i = 0; i < parts.size(); ++i) text.append(i == 0 ? "" : between).append(parts[i]);
+  return text;
+}
+
+std::string SizeText(std::uint64_t bytes) {
+  if (bytes < 10) return std::to_string(bytes) + " B";
+  constexpr std::array<const char*, 7> kUnits{"B", "kB", "MB", "GB", "TB", "PB", "EB"};
+  auto value = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  for (; value >= 1000 && unit + 1 < kUnits.size(); ++unit) value /= 1000;
+  value = std::floor(value * 10 + 0.5) / 10;
+  char text[32];
+  std::snprintf(text, sizeof text, value < 10 ? "%.1f %s" : "%.0f %s", value, kUnits[unit]);
+  return text;
+}
+
+std::vector<std::string> StatusRow(const std::string& endpoint, const etcdserverpb::StatusResponse& status) {
+  return {endpoint,
+          Hex(status.header().member_id()),
+          status.version(),
+          SizeText(static_cast<std::uint64_t>(status.dbsize())),
+          YesText(status.leader() == status.header().member_id()),
+          YesText(status.islearner()),
+          std::to_string(status.raftterm()),
+          std::to_string(status.raftindex()),
+          std::to_string(status.raftappliedindex()),
+          Joined({status.errors().begin(), status.errors().end()}, ", ")};
+}
+
+std::string StatusFields(const std::string& endpoint, const etcdserverpb::StatusResponse& status) {
+  return EtcdFields(status.header()) + FieldLine("Version", GoQuoted(status.version())) +
+         FieldLine("DBSize", std::to_string(status.dbsize())) + FieldLine("Leader", std::to_string(status.leader())) +
+         FieldLine("IsLearner", YesText(status.islearner())) +
+         FieldLine("RaftIndex", std::to_string(status.raftindex())) +
+         FieldLine("RaftTerm", std::to_string(status.raftterm())) +
+         FieldLine("RaftAppliedIndex", std::to_string(status.raftappliedindex())) +
+         FieldLine("Errors", "[" + Joined({status.errors().begin(), status.errors().end()}, " ") + "]") +
+         FieldLine("Endpoint", GoQuoted(endpoint));
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,55 @@
+#include "cli/data/lease_print.h"
+
+#include "cli/common/json.h"
+#include "cli/common/lease_id.h"
+#include "cli/common/output.h"
+
+namespace quorate::cli {
+namespace {
+
+// What etcdctl's JSON of leases begins with: the header's members, not in an object of their own.
+std::string HeaderMembers(const etcdserverpb::ResponseHeader& header) {
+  const std::string json = EtcdJson(header);
+  return json.substr(1, json.size() - 2);
+}
+
+}  // namespace
+
+std::string LeaseEtcdJson(const etcdserverpb::LeaseGrantResponse& granted) {
+  return "{" + HeaderMembers(granted.header()) + ",\"ID\":" + std::to_string(granted.id()) +
+         ",\"TTL\":" + std::to_string(granted.ttl()) + ",\"Error\":" + JsonString(granted.error()) + "}";
+}
+
+std::string LeaseEtcdJson(const etcdserverpb::LeaseKeepAliveResponse& renewed) {
+  return "{" + HeaderMembers(renewed.header()) + ",\"ID\":" + std::to_string(renewed.id()) +
+         ",\"TTL\":" + std::to_string(renewed.ttl()) + "}";
+}
+
+std::string LeaseEtcdJson(const etcdserverpb::LeaseTimeToLiveResponse& lease) {
+  std::string keys;
+  for (const std::string& key : lease.keys()) keys += (keys.empty() ? "" : ",") + JsonString(Base64(key));
+  return "{" + HeaderMembers(lease.header()) + ",\"id\":" + std::to_string(lease.id()) +
+         ",\"ttl\":" + std::to_string(lease.ttl()) + ",\"granted-ttl\":" + std::to_string(lease.grantedttl()) +
+         ",\"keys\":" + (lease.keys_size() == 0 ? "null" : "[" + keys + "]") + "}";
+}
+
+std::string LeaseEtcdJson(const etcdserverpb::LeaseLeasesResponse& leases) {
+  std::string ids;
+  for (const auto& lease : leases.leases()) {
+    ids.append(ids.empty() ? "" : ",").append("{\"id\":").append(std::to_string(lease.id())).append("}");
+  }
+  return "{" + HeaderMembers(leases.header()) + ",\"leases\":[" + ids + "]}";
+}
+
+std::string TimeToLiveText(const etcdserverpb::LeaseTimeToLiveResponse& lease, bool with_keys) {
+  const std::string name = "lease " + LeaseHex16(lease.id());
+  if (lease.grantedttl() == 0 && lease.ttl() == -1) return name + " already expired";
+  std::string text = name + " granted with TTL(" + std::to_string(lease.grantedttl()) + "s), remaining(" +
+                     std::to_string(lease.ttl()) + "s)";
+  if (!with_keys) return text;
+  std::string keys;
+  for (const std::string& key : lease.keys()) keys += (keys.empty() ? "" : " ") + key;
+  return text + ", attached keys([" + keys + "])";
+}
+
+}  // namespace quorate::cli

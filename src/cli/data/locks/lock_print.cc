@@ -1,0 +1,206 @@
+#include "cli/data/locks/lock_print.h"
+
+#include <cctype>
+#include <cstdio>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "base/quantities.h"
+#include "cli/common/json.h"
+#include "cli/common/lease_id.h"
+#include "cli/common/output.h"
+#include "cli/common/table.h"
+#include "cli/data/endpoint_print.h"
+#include "coord/consul/locks.h"
+#include "coord/znode/paths.h"
+
+namespace quorate::cli {
+namespace {
+
+// FORCED_WRITE as forced-write.
+std::string EnumWord(std::string name) {
+  for (char& c : name) c = c == '_' ? '-' : static_cast<char>(std::tolower(c));
+  return name;
+}
+
+std::string TimeSpan(std::uint64_t ms) {
+  const std::uint64_t seconds = (ms + 500) / 1000;  // an idle cluster's time moves by seconds
+  if (seconds < 60) return std::to_string(seconds) + "s";
+  if (seconds < 3600) return std::to_string(seconds / 60) + "m" + std::to_string(seconds % 60) + "s";
+  return std::to_string(seconds / 3600) + "h" + std::to_string(seconds / 60 % 60) + "m";
+}
+
+std::string ModeText(const v1::Ticket& ticket) {
+  const std::string mode = EnumWord(v1::LockMode_Name(ticket.mode()));
+  return ticket.mode() == v1::SEMAPHORE ? mode + "/" + std::to_string(ticket.places()) : mode;
+}
+
+std::string Person(const std::string& text, const std::string& user) {
+  return Printable((text.empty() ? "-" : text) + (user.empty() ? "" : " (user " + user + ")"));
+}
+
+// Empty: it guards keys.
+std::string GuardedZnode(std::string_view prefix) {
+  if (!prefix.starts_with(coord::GuardedKeyOf("/")) || !prefix.ends_with('/')) return {};
+  return std::string(coord::ParentOf(prefix.substr(coord::kZnodeGuardPrefix.size())));
+}
+
+std::string GuardsText(const v1::Lock& lock) {
+  std::vector<std::string> guards;
+  for (const std::string& prefix : lock.guards()) guards.push_back(GuardText(prefix));
+  return guards.empty() ? "-" : Printable(cli::Joined(guards, " "));
+}
+
+JsonObject TicketJson(const std::string& lock, const v1::Ticket& ticket) {
+  JsonObject out;
+  out.AddBytes("lock", lock).Add("ticket", ticket.ticket()).Add("session", LeaseHex(ticket.session()));
+  out.Add("token", ticket.token()).Add("mode", EnumWord(v1::LockMode_Name(ticket.mode())));
+  out.Add("places", std::uint64_t{ticket.places()}).AddBytes("owner", ticket.owner()).AddBytes("user", ticket.user());
+  out.Add("age_ms", ticket.age_ms()).Add("ttl_ms", ticket.ttl_ms()).Add("ttl_left_ms", ticket.ttl_left_ms());
+  return out.Add("wait_left_ms", ticket.wait_left_ms());
+}
+
+void PrintLocksAsJson(const v1::ListLocksResponse& list) {
+  for (const v1::Lock& lock : list.locks()) {
+    std::vector<JsonObject> holders;
+    std::vector<JsonObject> waiters;
+    std::vector<JsonObject> guards;
+    for (const v1::Ticket& ticket : lock.holders()) holders.push_back(TicketJson(lock.name(), ticket));
+    for (const v1::Ticket& ticket : lock.waiters()) waiters.push_back(TicketJson(lock.name(), ticket));
+    for (const std::string& prefix : lock.guards()) {
+      guards.push_back(JsonObject().AddBytes("prefix", prefix));
+      if (const std::string path = GuardedZnode(prefix); !path.empty()) guards.back().AddBytes("znode", path);
+    }
+    JsonObject out;
+    out.AddBytes("name", lock.name()).Add("newest_token", lock.newest_token());
+    out.Add("holder_count", lock.holder_count()).Add("waiter_count", lock.waiter_count());
+    PrintLine(out.Add("holders", holders).Add("waiters", waiters).Add("guards", guards).Line());
+  }
+}
+
+struct LockEdge {
+  const v1::Lock* lock;
+  const v1::Ticket* ticket;
+  bool holds() const { return ticket->token() != 0; }
+  std::string owner() const { return Person(ticket->owner(), ticket->user()); }
+};
+
+// What each holds comes before what it waits for.
+std::map<std::string, std::vector<LockEdge>> ByActor(const v1::ListLocksResponse& list) {
+  std::map<std::string, std::vector<LockEdge>> actors;
+  for (const bool holding : {true, false}) {
+    for (const v1::Lock& lock : list.locks()) {
+      for (const v1::Ticket& ticket : holding ? lock.holders() : lock.waiters()) {
+        if (ticket.ticket() == 0) continue;  // of Consul's port, where nobody queues
+        actors[ticket.thread() != 0 ? "thread " + Hex(ticket.thread()) : "session " + LeaseHex(ticket.session())]
+            .push_back({&lock, &ticket});
+      }
+    }
+  }
+  return actors;
+}
+
+std::string EdgeText(const LockEdge& edge) {
+  const v1::Lock& lock = *edge.lock;
+  std::string text = (edge.holds() ? "holds " : "waits for ") + Printable(lock.name()) + " (" + ModeText(*edge.ticket) +
+                     ", for " + TimeSpan(edge.ticket->age_ms()) + ", " + TimeSpan(edge.ticket->ttl_left_ms()) +
+                     " left)";
+  if (edge.holds() || lock.holders().empty()) return text;
+  text += " -> " + Person(lock.holders(0).owner(), lock.holders(0).user());
+  return lock.holder_count() == 1 ? text : text + " and " + std::to_string(lock.holder_count() - 1) + " more";
+}
+
+}  // namespace
+
+std::string GuardText(const std::string& prefix) {
+  if (prefix.starts_with(coord::consul::kGuardPrefix))
+    return "consul:" + prefix.substr(coord::consul::kGuardPrefix.size());
+  const std::string path = GuardedZnode(prefix);
+  return path.empty() ? prefix : "znode:" + path;
+}
+
+void PrintLocks(const v1::ListLocksResponse& list, bool json) {
+  if (json) return PrintLocksAsJson(list);
+  Table table({"NAME", "MODE", "HOLDERS", "WAITERS", "TOKEN", "AGE", "LEFT", "GUARDS", "OWNER"});
+  for (const v1::Lock& lock : list.locks()) {
+    const bool held = !lock.holders().empty();
+    const v1::Ticket& first = held ? lock.holders(0) : v1::Ticket::default_instance();
+    const bool own = first.token() != 0;  // a key that a session of Consul's holds has neither token nor age
+    table.Add({Printable(lock.name()), held ? ModeText(first) : "free", std::to_string(lock.holder_count()),
+               std::to_string(lock.waiter_count()), own ? std::to_string(first.token()) : "-",
+               own ? TimeSpan(first.age_ms()) : "-", own || first.ttl_ms() != 0 ? TimeSpan(first.ttl_left_ms()) : "-",
+               GuardsText(lock), Person(first.owner(), first.user())});
+  }
+  std::fputs(table.Text().c_str(), stdout);
+}
+
+void PrintQueues(const v1::ListLocksResponse& list, bool json) {
+  if (json) return PrintLocksAsJson(list);
+  for (const v1::Lock& lock : list.locks()) {
+    PrintLine(Printable(lock.name()) + ": " + std::to_string(lock.holder_count()) + " holding, " +
+              std::to_string(lock.waiter_count()) + " waiting, newest token " + std::to_string(lock.newest_token()) +
+              (lock.guards().empty() ? "" : ", guards " + GuardsText(lock)));
+    Table table({"TICKET", "STATE", "MODE", "TOKEN", "AGE", "LEFT", "GIVES UP IN", "OWNER"});
+    for (const bool holding : {true, false}) {
+      for (const v1::Ticket& ticket : holding ? lock.holders() : lock.waiters()) {
+        table.Add({std::to_string(ticket.ticket()), holding ? "holds" : "waits", ModeText(ticket),
+                   holding ? std::to_string(ticket.token()) : "-", TimeSpan(ticket.age_ms()),
+                   TimeSpan(ticket.ttl_left_ms()), ticket.wait_left_ms() == 0 ? "-" : TimeSpan(ticket.wait_left_ms()),
+                   Person(ticket.owner(), ticket.user())});
+      }
+    }
+    if (!lock.holders().empty()) std::fputs(table.Text().c_str(), stdout);
+  }
+}
+
+void PrintIncidents(const v1::ListLocksResponse& list, bool json) {
+  for (const v1::LockIncident& one : list.incidents()) {
+    const std::string kind = EnumWord(v1::LockIncident::Kind_Name(one.kind()));
+    const std::string time = FormatTime(one.time_ms() * 1'000'000);
+    if (json) {
+      JsonObject out;
+      out.Add("incident", kind).AddBytes("name", one.name()).Add("time", time).AddBytes("user", one.user());
+      PrintLine(out.AddBytes("who", one.who()).AddBytes("why", one.why()).AddBytes("what", one.what()).Line());
+      continue;
+    }
+    std::string line = cli::Joined({time, one.name(), kind}, " ");
+    if (!one.who().empty() || !one.user().empty()) line += " by " + Person(one.who(), one.user());
+    if (!one.why().empty()) line += " (" + one.why() + ")";
+    PrintLine(Printable(line + ": " + one.what()));
+  }
+}
+
+void PrintLockGraph(const v1::ListLocksResponse& list, bool json) {
+  for (const auto& [actor, edges] : ByActor(list)) {
+    if (!json) {
+      PrintLine(edges.front().owner());
+      for (const LockEdge& edge : edges) PrintLine("  " + EdgeText(edge));
+      continue;
+    }
+    std::vector<JsonObject> holds;
+    std::vector<JsonObject> waits;
+    for (const LockEdge& edge : edges)
+      (edge.holds() ? holds : waits).push_back(TicketJson(edge.lock->name(), *edge.ticket));
+    PrintLine(JsonObject().Add("actor", actor).Add("holds", holds).Add("waits", waits).Line());
+  }
+}
+
+void PrintLockGraphAsDot(const v1::ListLocksResponse& list) {
+  PrintLine("digraph locks {");
+  for (const auto& [actor, edges] : ByActor(list)) {
+    const std::string node = JsonString(actor);  // of printable text, dot's quoting is JSON's
+    std::printf("  %s [shape=box, label=%s];\n", node.c_str(), JsonString(edges.front().owner()).c_str());
+    for (const LockEdge& edge : edges) {
+      const std::string lock = JsonString("lock " + Printable(edge.lock->name()));
+      if (edge.holds()) {
+        std::printf("  %s -> %s [label=\"held by\"];\n", lock.c_str(), node.c_str());
+      } else {
+        std::printf("  %s -> %s [label=\"waits for\", style=dashed];\n", node.c_str(), lock.c_str());
+      }
+    }
+  }
+  PrintLine("}");
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,220 @@
+#include "cli/data/znode.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <sstream>
+
+#include "base/quantities.h"
+#include "cli/common/input.h"
+#include "cli/common/interrupt.h"
+#include "cli/common/json.h"
+#include "cli/common/output.h"
+#include "cli/common/zookeeper/client.h"
+#include "coord/znode/paths.h"
+
+namespace quorate::cli::zookeeper {
+namespace {
+
+constexpr std::int32_t kSequenceFlag = 2;
+constexpr std::pair<Code, const char*> kCodeTexts[] = {
+    {Code::kNoNode, "no such znode"},
+    {Code::kNoAuth, "not allowed, by an ACL (--user) or by a lock's guard (--fence)"},
+    {Code::kBadVersion, "it has another version"},
+    {Code::kNodeExists, "it exists already"},
+    {Code::kNotEmpty, "it has children"},
+    {Code::kNoChildrenForEphemerals, "its parent is ephemeral"},
+    {Code::kQuotaExceeded, "a quota is used up"},
+    {Code::kBadArguments, "the server does not do that to this znode"},
+    {Code::kAuthRequired, "the server serves only who has authenticated"},
+    {Code::kUnimplemented, "the server does not know the operation"}};
+
+Status Verdict(std::string_view path, Code code) {
+  if (code == Code::kOk) return Status::Ok();
+  std::string why = "ZooKeeper's error " + std::to_string(static_cast<int>(code));
+  for (const auto& [known, text] : kCodeTexts) {
+    if (known == code) why = text;
+  }
+  return {code == Code::kNoNode ? StatusCode::kNotFound : StatusCode::kFailedPrecondition,
+          Printable(path) + ": " + why};
+}
+
+Result<std::string> BodyOf(const std::string& path, Result<Client::Answer> answer) {
+  RETURN_IF_ERROR(answer.status());
+  RETURN_IF_ERROR(Verdict(path, answer->code));
+  return std::move(answer->body);
+}
+
+Result<std::string> ReadZnode(Client& client, Op op, const std::string& path) {
+  client.Ask(op).Buffer(path).Bool(false);
+  return BodyOf(path, client.Next());
+}
+
+JsonObject StatJson(const std::string& path, const coord::ZnodeStat& stat) {
+  JsonObject out;
+  out.AddBytes("path", path).Add("czxid", stat.czxid).Add("mzxid", stat.mzxid).Add("pzxid", stat.pzxid);
+  out.Add("ctime", stat.ctime).Add("mtime", stat.mtime);
+  out.Add("version", stat.version).Add("cversion", stat.cversion).Add("aversion", stat.aversion);
+  out.AddHex("ephemeral_owner", static_cast<std::uint64_t>(stat.ephemeral_owner));
+  return out.Add("data_length", stat.data_length).Add("children", stat.children);
+}
+
+// A subtree that may not be listed fails the command, after all the rest.
+Status ListZnodes(const ZnodeArguments& arguments, Client& client) {
+  Status refused;
+  for (std::vector<std::string> left{arguments.path}; !left.empty();) {
+    const std::string path = std::move(left.back());
+    left.pop_back();
+    const bool top = path == arguments.path;
+    if (!top) {
+      const std::string_view shown = arguments.recursive ? std::string_view(path) : coord::LastPartOf(path);
+      PrintLine(arguments.json ? JsonObject().AddBytes("path", path).Line() : Printable(shown));
+      if (!arguments.recursive) continue;
+    }
+    const Result<std::string> body = ReadZnode(client, Op::kGetChildren, path);
+    if (!body.ok()) {
+      if (top || body.status().code() == StatusCode::kUnavailable) return body.status();
+      if (body.status().code() != StatusCode::kNotFound) refused = body.status();
+      continue;
+    }
+    JuteReader in(*body);
+    std::vector<std::string_view> names = in.Texts();
+    if (!in.ok()) return client.Garbled();
+    std::sort(names.rbegin(), names.rend());
+    for (const std::string_view name : names) left.push_back(coord::ChildOf(path, name));
+  }
+  return refused;
+}
+
+Status GetZnode(const ZnodeArguments& arguments, Client& client) {
+  const Result<std::string> body = ReadZnode(client, Op::kGetData, arguments.path);
+  RETURN_IF_ERROR(body.status());
+  JuteReader in(*body);
+  const std::string data(in.Buffer().value_or(""));
+  const coord::ZnodeStat stat = in.Stat();
+  if (!in.ok()) return client.Garbled();
+  if (arguments.json) {
+    PrintLine(StatJson(arguments.path, stat).AddBytes("data", data).Line());
+  } else if (::isatty(STDOUT_FILENO) == 0) {
+    std::fwrite(data.data(), 1, data.size(), stdout);
+  } else {
+    std::istringstream lines(data);
+    for (std::string line; std::getline(lines, line);) PrintLine(Printable(line));
+  }
+  return Status::Ok();
+}
+
+Status StatZnode(const ZnodeArguments& arguments, Client& client) {
+  const Result<std::string> body = ReadZnode(client, Op::kExists, arguments.path);
+  RETURN_IF_ERROR(body.status());
+  JuteReader in(*body);
+  const coord::ZnodeStat stat = in.Stat();
+  if (!in.ok()) return client.Garbled();
+  if (arguments.json) {
+    PrintLine(StatJson(arguments.path, stat).Line());
+    return Status::Ok();
+  }
+  const auto hex = [](std::int64_t number) { return "0x" + Hex(static_cast<std::uint64_t>(number)); };
+  const auto time = [](std::int64_t ms) {
+    return FormatTime(std::clamp<std::int64_t>(ms, 0, INT64_MAX / 1'000'000) * 1'000'000);
+  };
+  PrintLine("created   " + time(stat.ctime) + ", zxid " + hex(stat.czxid));
+  PrintLine("written   " + time(stat.mtime) + ", zxid " + hex(stat.mzxid));
+  PrintLine("data      " + std::to_string(stat.data_length) + " bytes, version " + std::to_string(stat.version));
+  PrintLine("children  " + std::to_string(stat.children) + ", version " + std::to_string(stat.cversion) + ", zxid " +
+            hex(stat.pzxid));
+  PrintLine("ACL       version " + std::to_string(stat.aversion));
+  if (stat.ephemeral_owner != 0) PrintLine("session   " + hex(stat.ephemeral_owner));
+  return Status::Ok();
+}
+
+// As a multi, with the tokens first.
+void AskToWrite(const ZnodeArguments& arguments, Op op, const std::string& data, Client& client) {
+  JuteWriter out = client.Ask(Op::kMulti);
+  for (const std::int64_t token : arguments.tokens) {
+    out.PartOfMulti(Op::kCheck)
+        .Buffer(coord::ChildOf("/", coord::kFenceZnodePrefix) + std::to_string(token))
+        .Int(coord::kAnyVersion);
+  }
+  out.PartOfMulti(op).Buffer(arguments.path);
+  if (op != Op::kDelete) out.Buffer(data);
+  if (op == Op::kCreate) {
+    out.Acl({}).Int(arguments.sequential ? kSequenceFlag : 0);
+  } else {
+    out.Int(arguments.version);
+  }
+  out.EndOfMulti();
+}
+
+Status WriteZnode(const ZnodeArguments& arguments, Op op, const std::string& data, Client& client) {
+  AskToWrite(arguments, op, data, client);
+  const Result<Client::Answer> answer = client.Next();
+  if (!answer.ok()) return Status::Unavailable(answer.status().message() + "; the write may or may not have happened");
+  RETURN_IF_ERROR(Verdict(arguments.path, answer->code));
+  JuteReader in(answer->body);
+  const auto next = [&in] { return in.NextOfMulti() == Op::kError ? static_cast<Code>(in.Int()) : Code::kOk; };
+  for (const std::int64_t token : arguments.tokens) {
+    if (next() != Code::kOk) return Status::FailedPrecondition("token " + std::to_string(token) + " holds no lock");
+  }
+  const Code code = next();
+  const bool of_parent = op == Op::kCreate && code == Code::kNoNode;
+  RETURN_IF_ERROR(Verdict(of_parent ? coord::ParentOf(arguments.path) : arguments.path, code));
+  const std::string path(op == Op::kCreate ? in.Text() : arguments.path);
+  const JsonObject json = op == Op::kSetData ? StatJson(path, in.Stat()) : JsonObject().AddBytes("path", path);
+  if (!in.ok()) return client.Garbled();
+  PrintLine(arguments.json ? json.Line() : op == Op::kCreate ? Printable(path) : "OK");
+  return Status::Ok();
+}
+
+// It ends with its connection: such a watch, set again, would not tell what it has missed.
+Status WatchZnodes(const ZnodeArguments& arguments, Client& client) {
+  constexpr std::array kChanges = {"created", "deleted", "changed", "children"};
+  RETURN_IF_ERROR(BodyOf(arguments.path, client.AddWatch(arguments.path, arguments.recursive)).status());
+  CatchInterrupts();
+  std::fprintf(stderr, "watching %s\n", Printable(arguments.path).c_str());
+  for (std::uint64_t shown = 0; Interrupted() == 0; std::fflush(stdout)) {
+    const Result<std::vector<Client::Event>> events = client.Events();
+    RETURN_IF_ERROR(events.status());
+    for (const Client::Event& event : *events) {
+      if (event.type < 1 || event.type > std::ssize(kChanges)) continue;
+      const std::string change = kChanges.at(event.type - 1);
+      PrintLine(arguments.json ? JsonObject().Add("event", change).AddBytes("path", event.path).Line()
+                               : change + " " + Printable(event.path));
+      if (++shown == arguments.count) return Status::Ok();
+    }
+  }
+  return Status::Ok();
+}
+
+Status DoVerb(const ZnodeArguments& arguments, const std::string& data, Client& client) {
+  if (arguments.verb == "create") return WriteZnode(arguments, Op::kCreate, data, client);
+  if (arguments.verb == "set") return WriteZnode(arguments, Op::kSetData, data, client);
+  if (arguments.verb == "rm") return WriteZnode(arguments, Op::kDelete, data, client);
+  client.Ask(Op::kSync).Buffer(arguments.path);
+  RETURN_IF_ERROR(BodyOf(arguments.path, client.Next()).status());
+  if (arguments.verb == "ls") return ListZnodes(arguments, client);
+  if (arguments.verb == "get") return GetZnode(arguments, client);
+  return arguments.verb == "stat" ? StatZnode(arguments, client) : WatchZnodes(arguments, client);
+}
+
+}  // namespace
+
+int RunZnode(const ZnodeArguments& arguments) {
+  const std::string command = "znode " + arguments.verb;
+  if (!coord::IsValidPath(arguments.path + (arguments.sequential ? "0" : ""))) {
+    return FailToRun(command, "\"" + Printable(arguments.path) + "\" is no path of a znode, like /a/b");
+  }
+  const Result<Ensemble> ensemble = EnsembleOf(arguments);
+  if (!ensemble.ok()) return FailToRun(command, ensemble.status().message());
+  const Result<std::string> data =
+      arguments.verb == "set" && !arguments.value ? ReadAll() : arguments.value.value_or("");
+  if (!data.ok()) return FailToRun(command, data.status().message());
+  const Result<std::unique_ptr<Client>> client = Client::Open(*ensemble);
+  if (!client.ok()) return FailToRun(command, client.status().message() + "; is that a port of --listen-zookeeper?");
+  const Status status = DoVerb(arguments, *data, **client);
+  return status.ok() ? kExitGood : Fail(command, status);
+}
+
+}  // namespace quorate::cli::zookeeper

@@ -1,0 +1,142 @@
+#include "cli/etcd_compat/etcd/etcd_cluster.h"
+
+#include <openssl/sha.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "base/quantities.h"
+
+namespace quorate::cli {
+namespace {
+
+// The first eight bytes of a SHA-1.
+std::uint64_t EtcdHash(std::string_view text) {
+  std::array<unsigned char, SHA_DIGEST_LENGTH> digest{};
+  SHA1(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
+  std::uint64_t id = 0;
+  for (std::size_t i = 0; i < 8; ++i) id = id << 8 | digest[i];
+  return id;
+}
+
+// etcd looks names up to compare them; here a name may stand for any address.
+bool MayBeSame(const EtcdUrl& a, const EtcdUrl& b) {
+  const bool addresses = CheckBindUrls({a, b}).ok();
+  return a.at.port == b.at.port &&
+         (a.at.host == b.at.host || !addresses || a.at.host == "localhost" || b.at.host == "localhost");
+}
+
+Status CheckAdvertised(const EtcdFounder& self, const std::vector<EtcdUrl>& advertised) {
+  for (const EtcdUrl& url : self.peers) {
+    if (std::any_of(advertised.begin(), advertised.end(), [&](const EtcdUrl& one) { return MayBeSame(url, one); })) {
+      continue;
+    }
+    return Status::InvalidArgument("--initial-cluster has " + self.name + "=" + url.text +
+                                   " but missing from --initial-advertise-peer-urls=" + JoinUrls(advertised));
+  }
+  return Status::Ok();
+}
+
+// Who they are is for the running cluster to say.
+void AskOthers(server::ServeConfig* config) {
+  config->join.emplace();
+  for (const server::Member& member : config->members) {
+    if (member.id != config->self) config->join->push_back(member.peer);
+  }
+  config->members.clear();
+  config->initial_voters.clear();
+  config->self = {};
+  config->cluster = {};
+}
+
+}  // namespace
+
+Result<std::vector<EtcdFounder>> ParseEtcdCluster(std::string_view text) {
+  std::map<std::string, std::string> urls;
+  for (const std::string_view item : SplitList(text)) {
+    const std::size_t equals = item.find('=');
+    std::string& list = urls[std::string(item.substr(0, equals))];
+    list += list.empty() ? "" : ",";
+    if (equals != std::string_view::npos) list += item.substr(equals + 1);
+  }
+  std::vector<EtcdFounder> founders;
+  std::set<std::string> seen;
+  for (const auto& [name, list] : urls) {
+    Result<std::vector<EtcdUrl>> peers = ParseEtcdUrls(list);
+    if (peers.ok() && peers->empty()) peers = Status::InvalidArgument("\"" + name + "\" is not NAME=URL");
+    if (!peers.ok()) return Status::InvalidArgument("error setting up initial cluster: " + peers.status().message());
+    for (const EtcdUrl& url : *peers) {
+      if (url.is_socket()) {
+        return Status::InvalidArgument("--initial-cluster: members reach each other over TCP, not by " + url.text);
+      }
+      if (!seen.insert(url.text).second) {
+        return Status::InvalidArgument("initial cluster " + std::string(text) + " has duplicate url");
+      }
+    }
+    founders.push_back({name, *std::move(peers)});
+  }
+  return founders;
+}
+
+ReplicaId EtcdMemberId(const EtcdFounder& founder, std::string_view token) {
+  std::string text;
+  for (const EtcdUrl& url : founder.peers) text += url.text;
+  return ReplicaId(EtcdHash(text.append(token)));
+}
+
+ClusterId EtcdClusterId(std::vector<ReplicaId> members) {
+  std::sort(members.begin(), members.end());
+  std::string text;
+  for (const ReplicaId id : members) {
+    for (int shift = 56; shift >= 0; shift -= 8) text += static_cast<char>(id.value >> shift & 0xff);
+  }
+  return ClusterId(EtcdHash(text));
+}
+
+Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool used, EtcdSettings* settings,
+                      server::ServeConfig* config) {
+  std::vector<EtcdFounder> founders{{config->name, advertised}};
+  if (!settings->Of("initial-cluster").empty()) {
+    Result<std::vector<EtcdFounder>> parsed = ParseEtcdCluster(settings->Of("initial-cluster"));
+    if (!parsed.ok()) return parsed.status();
+    founders = *std::move(parsed);
+  }
+  config->self = {};
+  config->members.clear();
+  config->initial_voters.clear();
+  for (const EtcdFounder& founder : founders) {
+    const EtcdUrl& peer = founder.peers.front();
+    if (peer.tls != config->peer_tls.enabled() && !used) {
+      return Status::InvalidArgument("--initial-cluster: " + peer.text + " and --listen-peer-urls must have the same " +
+                                     "scheme: members speak TLS, all of them or none");
+    }
+    if (founder.peers.size() > 1) {
+      settings->remarks.push_back("member " + founder.name + " is reached at " + peer.text + ", the first of its URLs");
+    }
+    config->members.push_back({EtcdMemberId(founder, config->token), founder.name, peer.at});
+    config->initial_voters.push_back(config->members.back().id);
+    if (founder.name != config->name) continue;
+    config->self = config->members.back().id;
+    config->advertise_peer = peer.at;
+    if (!used && settings->Has("initial-advertise-peer-urls")) RETURN_IF_ERROR(CheckAdvertised(founder, advertised));
+  }
+  if (!config->self && !used) {
+    return Status::InvalidArgument("couldn't find local name \"" + config->name +
+                                   "\" in the initial cluster configuration");
+  }
+  config->cluster = EtcdClusterId(config->initial_voters);
+  std::sort(config->initial_voters.begin(), config->initial_voters.end());
+  std::sort(config->members.begin(), config->members.end(),
+            [](const server::Member& a, const server::Member& b) { return a.id < b.id; });
+  if (used) {
+    config->join.emplace();  // asks nobody: the directory knows
+  } else if (settings->Of("initial-cluster-state") == "existing") {
+    AskOthers(config);
+  }
+  return Status::Ok();
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,45 @@
+// docs/compat/etcd-flags.md is made from the options: this test says when it is outdated, and writes it anew where
+// QUORATE_WRITE_DOCS is set. Runs in the root of the tree.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
+#include <set>
+#include <string>
+
+#include "cli/etcd_compat/etcd/etcd_help.h"
+#include "cli/etcd_compat/etcd/etcd_options.h"
+#include "node/config/config.h"
+
+namespace quorate::cli {
+namespace {
+
+constexpr const char* kEtcdFlagsPage = "docs/compat/etcd-flags.md";
+
+TEST(EtcdFlagsPageTest, ThePageHasEveryFlagAsItIs) {
+  if (std::getenv("QUORATE_WRITE_DOCS") != nullptr) std::ofstream(kEtcdFlagsPage) << EtcdFlagsPage();
+  std::ifstream file(kEtcdFlagsPage);
+  ASSERT_TRUE(file.is_open()) << "run it in the root of the tree";
+  const std::string page{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+  EXPECT_TRUE(page == EtcdFlagsPage())
+      << kEtcdFlagsPage << " is outdated. QUORATE_WRITE_DOCS=1 cli_test --gtest_filter=EtcdFlagsPageTest.* writes it.";
+}
+
+TEST(EtcdFlagsPageTest, WhatIsTheSameIsAFlagOfServe) {
+  std::set<std::string_view> known, seen;
+  for (const server::FlagSpec& spec : server::ServeFlagSpecs()) known.insert(spec.name);
+  for (const EtcdOption& option : EtcdOptions()) {
+    EXPECT_TRUE(seen.insert(option.name).second) << option.name << " is there twice";
+    if (option.effect == EtcdEffect::kSame) {
+      EXPECT_EQ(known.count(option.serve), 1U) << option.name;
+    } else {
+      EXPECT_FALSE(option.text.empty()) << option.name << " does not say what becomes of it";
+    }
+    const std::string fallback(option.fallback);
+    EXPECT_TRUE(fallback.empty() || CheckEtcdValue(option, fallback).ok()) << option.name;
+  }
+}
+
+}  // namespace
+}  // namespace quorate::cli

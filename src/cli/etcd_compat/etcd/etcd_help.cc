@@ -1,0 +1,83 @@
+#include "cli/etcd_compat/etcd/etcd_help.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "base/version.h"
+#include "cli/etcd_compat/etcd/etcd_options.h"
+#include "frontend/etcd/wiring.h"
+#include "node/config/config.h"
+
+namespace quorate::cli {
+namespace {
+
+std::string ServeHelp(std::string_view flag) {
+  const auto& specs = server::ServeFlagSpecs();
+  const auto spec = std::find_if(specs.begin(), specs.end(), [&](const auto& one) { return one.name == flag; });
+  if (spec == specs.end()) return {};
+  const std::string unit(spec->unit);
+  return std::string(spec->help) + (unit.empty() ? "" : "; a number alone: " + unit);
+}
+
+std::string Explained(const EtcdOption& option) {
+  std::string text(option.text);
+  if (option.effect == EtcdEffect::kNone) return "no effect: " + text;
+  if (option.effect == EtcdEffect::kRefused) return "refused: " + text;
+  if (option.effect == EtcdEffect::kMember) return text;
+  return ServeHelp(option.serve);
+}
+
+}  // namespace
+
+std::string EtcdUsage() {
+  return "Usage:\n\n"
+         "  etcd [flags]\n    Run a member. This is Quorate, started as an etcd is.\n\n"
+         "  etcd --version\n    Say which version it is.\n\n"
+         "  etcd -h | --help\n    List the flags.\n\n"
+         "  etcd --config-file FILE\n    Take the settings from a YAML file, and no others.\n";
+}
+
+std::string EtcdHelp() {
+  std::string help;
+  for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
+    help += "\n" + std::string(group.title) + ":\n";
+    for (const EtcdOption& option : group.options) {
+      help += "  --" + std::string(option.name) + " '" + std::string(option.fallback) + "'\n    " + Explained(option) +
+              "\n";
+    }
+  }
+  return help;
+}
+
+std::string EtcdVersionText() {
+  const std::string commit(Commit());
+  return "etcd Version: " + frontend::etcd::Options().server_version +
+         "\nGit SHA: " + (commit.empty() ? "unknown" : commit) + "\nGo Version: none, this is Quorate " +
+         std::string(Version()) + "\nGo OS/Arch: linux/amd64\n";
+}
+
+std::string EtcdFlagsPage() {
+  std::string page =
+      "# etcd's flags\n\n"
+      "Every flag that etcd 3.4, 3.5 and 3.6 know, and what it does when Quorate is started as `etcd` or `quorate "
+      "etcd`. "
+      "How that works is in [etcd.md](etcd.md).\n\n"
+      "\"The same\" means: as etcd has it, and as `quorate serve` has it under its own name. A flag without effect is "
+      "taken and named in the log when it is not at etcd's default. A refused flag ends the start with status 1, and "
+      "the message says what to do instead. What Quorate has and etcd has not is set by variables: `QUORATE_PROTOCOL`, "
+      "`QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, `QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, "
+      "`QUORATE_LOG_RETENTION`, "
+      "`QUORATE_SNAPSHOT_RATE` ([configure](../configure.md)).\n";
+  for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
+    page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | here |\n|---|---|---|\n";
+    for (const EtcdOption& option : group.options) {
+      const bool same = option.effect == EtcdEffect::kSame;
+      const std::string more(option.text.empty() ? "" : "; " + std::string(option.text));
+      page += "| `--" + std::string(option.name) + "` | " + std::string(option.versions) + " | " +
+              (same ? "the same" + more : Explained(option)) + " |\n";
+    }
+  }
+  return page;
+}
+
+}  // namespace quorate::cli

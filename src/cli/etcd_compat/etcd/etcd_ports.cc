@@ -1,0 +1,73 @@
+#include "cli/etcd_compat/etcd/etcd_ports.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace quorate::cli {
+namespace {
+
+Status ReadUrls(const EtcdSettings& settings, std::string_view flag, std::vector<EtcdUrl>* urls) {
+  Result<std::vector<EtcdUrl>> parsed = ParseEtcdUrls(settings.Of(flag));
+  if (!parsed.ok()) return Status::InvalidArgument("--" + std::string(flag) + ": " + parsed.status().message());
+  *urls = *std::move(parsed);
+  return Status::Ok();
+}
+
+Status ReadBindUrls(const EtcdSettings& settings, std::string_view flag, std::vector<EtcdUrl>* urls) {
+  RETURN_IF_ERROR(ReadUrls(settings, flag, urls));
+  return CheckBindUrls(*urls);
+}
+
+// etcd's default is of no use to other machines where every address is listened on.
+Status ReadAdvertised(const EtcdSettings& settings, std::string_view flag, const std::vector<EtcdUrl>& listen,
+                      std::vector<EtcdUrl>* urls) {
+  RETURN_IF_ERROR(ReadUrls(settings, flag, urls));
+  if (settings.Has(flag) || listen.empty() || listen.front().at.host != "0.0.0.0") return Status::Ok();
+  const std::string host = DefaultHost();
+  if (host.empty()) return Status::Ok();
+  Result<std::vector<EtcdUrl>> found =
+      ParseEtcdUrls("http://" + env::HostPort{host, listen.front().at.port}.ToString());
+  if (found.ok()) *urls = *std::move(found);
+  return Status::Ok();
+}
+
+}  // namespace
+
+Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings) {
+  EtcdPorts ports;
+  std::vector<EtcdUrl> http;
+  RETURN_IF_ERROR(ReadBindUrls(settings, "listen-peer-urls", &ports.peer));
+  RETURN_IF_ERROR(ReadBindUrls(settings, "listen-client-urls", &ports.client));
+  RETURN_IF_ERROR(ReadBindUrls(settings, "listen-client-http-urls", &http));
+  RETURN_IF_ERROR(ReadBindUrls(settings, "listen-metrics-urls", &ports.metrics));
+  for (const EtcdUrl& url : http) {
+    if (std::find(ports.client.begin(), ports.client.end(), url) != ports.client.end()) {
+      return Status::InvalidArgument(
+          "cannot bind both --client-listen-urls and --client-listen-http-urls on the same url " + url.text);
+    }
+  }
+  if (std::any_of(ports.peer.begin(), ports.peer.end(), [](const EtcdUrl& url) { return url.is_socket(); })) {
+    return Status::InvalidArgument("--listen-peer-urls: members reach each other over TCP, not by socket files");
+  }
+  if (!settings.from_file && settings.Has("listen-client-urls") && !settings.Has("advertise-client-urls")) {
+    return Status::InvalidArgument("--advertise-client-urls is required when --listen-client-urls is set explicitly");
+  }
+  RETURN_IF_ERROR(ReadAdvertised(settings, "advertise-client-urls", ports.client, &ports.advertised_client));
+  RETURN_IF_ERROR(ReadAdvertised(settings, "initial-advertise-peer-urls", ports.peer, &ports.advertised_peer));
+  if (ports.peer.empty()) return Status::InvalidArgument("--listen-peer-urls needs at least one URL");
+  if (ports.advertised_peer.empty())
+    return Status::InvalidArgument("--initial-advertise-peer-urls needs at least one URL");
+  ports.client.insert(ports.client.end(), http.begin(), http.end());
+  return ports;
+}
+
+const EtcdUrl& PeerPortToOpen(const EtcdPorts& ports) {
+  const env::HostPort& told = ports.advertised_peer.front().at;
+  const auto find = [&](auto fits) { return std::find_if(ports.peer.begin(), ports.peer.end(), fits); };
+  auto open = find([&](const EtcdUrl& url) { return url.at == told; });
+  if (open == ports.peer.end()) open = find([&](const EtcdUrl& url) { return url.at.port == told.port; });
+  return open == ports.peer.end() ? ports.peer.front() : *open;
+}
+
+}  // namespace quorate::cli

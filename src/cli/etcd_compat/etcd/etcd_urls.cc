@@ -1,0 +1,111 @@
+#include "cli/etcd_compat/etcd/etcd_urls.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+
+#include <algorithm>
+#include <array>
+#include <fstream>
+#include <memory>
+#include <sstream>
+#include <utility>
+
+#include "base/quantities.h"
+
+namespace quorate::cli {
+namespace {
+
+Result<EtcdUrl> ParseEtcdUrl(std::string_view text) {
+  EtcdUrl url;
+  url.text = text;
+  const std::size_t end = text.find("://");
+  const std::string_view scheme = end == std::string_view::npos ? "" : text.substr(0, end);
+  const std::string_view rest = end == std::string_view::npos ? "" : text.substr(end + 3);
+  url.tls = scheme == "https" || scheme == "unixs";
+  if (scheme == "unix" || scheme == "unixs") {
+    const Result<env::HostPort> file = env::ParseSocketFile(std::string(env::kSocketFileScheme).append(rest));
+    if (!file.ok()) return file.status();
+    url.at = *file;
+    return url;
+  }
+  if (scheme != "http" && scheme != "https") {
+    return Status::InvalidArgument("URL scheme must be http, https, unix, or unixs: " + url.text);
+  }
+  if (rest.find('/') != std::string_view::npos) {
+    return Status::InvalidArgument("URL must not contain a path: " + url.text);
+  }
+  const Result<env::HostPort> at = env::ParseHostPort(rest);
+  if (!at.ok()) return Status::InvalidArgument("URL address does not have the form \"host:port\": " + url.text);
+  url.at = *at;
+  return url;
+}
+
+bool IsAddress(const std::string& host) {
+  std::array<unsigned char, sizeof(in6_addr)> address{};
+  const std::string plain = host.substr(0, host.find('%'));
+  return inet_pton(AF_INET, plain.c_str(), address.data()) == 1 ||
+         inet_pton(AF_INET6, plain.c_str(), address.data()) == 1;
+}
+
+// The kernel's table names the interface; its default route has neither destination nor mask.
+std::string DefaultInterface() {
+  std::ifstream routes("/proc/net/route");
+  std::string line;
+  while (std::getline(routes, line)) {
+    std::istringstream fields(line);
+    std::string name, destination, skipped, mask;
+    fields >> name >> destination;
+    for (int i = 0; i < 5; ++i) fields >> skipped;
+    fields >> mask;
+    if (destination == "00000000" && mask == "00000000") return name;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::vector<EtcdUrl>> ParseEtcdUrls(std::string_view list) {
+  std::vector<EtcdUrl> urls;
+  if (Trim(list).empty()) return urls;
+  while (true) {
+    const std::size_t comma = list.find(',');
+    Result<EtcdUrl> url = ParseEtcdUrl(Trim(list.substr(0, comma)));
+    if (!url.ok()) return url.status();
+    if (std::find(urls.begin(), urls.end(), *url) == urls.end()) urls.push_back(*std::move(url));
+    if (comma == std::string_view::npos) break;
+    list.remove_prefix(comma + 1);
+  }
+  std::sort(urls.begin(), urls.end(), [](const EtcdUrl& a, const EtcdUrl& b) { return a.text < b.text; });
+  return urls;
+}
+
+Status CheckBindUrls(const std::vector<EtcdUrl>& urls) {
+  for (const EtcdUrl& url : urls) {
+    if (!url.is_socket() && url.at.host != "localhost" && !IsAddress(url.at.host)) {
+      return Status::InvalidArgument("expected IP in URL for binding (" + url.text + ")");
+    }
+  }
+  return Status::Ok();
+}
+
+std::string JoinUrls(const std::vector<EtcdUrl>& urls) {
+  std::string list;
+  for (const EtcdUrl& url : urls) list += (list.empty() ? "" : ",") + url.text;
+  return list;
+}
+
+std::string DefaultHost() {
+  const std::string interface = DefaultInterface();
+  ifaddrs* first = nullptr;
+  if (interface.empty() || getifaddrs(&first) != 0) return {};
+  const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> addresses(first, freeifaddrs);
+  for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
+    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET || interface != one->ifa_name) continue;
+    std::array<char, INET_ADDRSTRLEN> text{};
+    const auto* const address = reinterpret_cast<const sockaddr_in*>(one->ifa_addr);
+    if (inet_ntop(AF_INET, &address->sin_addr, text.data(), text.size()) != nullptr) return text.data();
+  }
+  return {};
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,74 @@
+// `etcdctl completion`: the commands and flags of the table, for bash, zsh and fish.
+#include <string>
+#include <vector>
+
+#include "cli/common/output.h"
+#include "cli/etcd_compat/etcdctl/program.h"
+#include "cli/etcd_compat/etcdctl/refuse.h"
+
+namespace quorate::cli::etcdctl {
+namespace {
+
+// What may follow the words `path`: commands, or flags.
+std::string Following(const Program& program, const Command* command) {
+  const std::string path = command == nullptr ? "" : std::string(command->name) + " ";
+  std::string words;
+  for (const Command& next : program.commands) {
+    const std::string_view rest = next.name.starts_with(path) ? next.name.substr(path.size()) : "";
+    if (!rest.empty() && rest.find(' ') == std::string_view::npos) words.append(rest).append(" ");
+  }
+  for (const std::vector<Flag>& flags : {OwnFlags(program, command), InheritedFlags(program, command)}) {
+    for (const Flag& flag : flags) words.append("--").append(flag.name).append(" ");
+  }
+  words.pop_back();
+  return words;
+}
+
+std::string BashScript(const Program& program) {
+  const std::string name(program.name);
+  std::string cases;
+  for (const bool deeper : {true, false}) {  // the longer path is looked for first
+    for (const Command& command : program.commands) {
+      if ((command.name.find(' ') != std::string_view::npos) != deeper) continue;
+      cases.append("    \"").append(command.name).append(" \"*) words=\"" + Following(program, &command) + "\" ;;\n");
+    }
+  }
+  return "_" + name +
+         "() {\n"
+         "  local path=\"\" word words\n"
+         "  for word in \"${COMP_WORDS[@]:1:COMP_CWORD-1}\"; do\n"
+         "    if [[ $word != -* ]]; then path+=\"$word \"; fi\n"
+         "  done\n"
+         "  case \"$path\" in\n" +
+         cases + "    *) words=\"" + Following(program, nullptr) +
+         "\" ;;\n"
+         "  esac\n"
+         "  COMPREPLY=($(compgen -W \"$words\" -- \"${COMP_WORDS[COMP_CWORD]}\"))\n"
+         "}\n"
+         "complete -o default -F _" +
+         name + " " + name;
+}
+
+std::string FishScript(const Program& program) {
+  std::string script = "complete -c " + std::string(program.name) + " -f";
+  for (const Command& command : program.commands) {
+    const std::size_t blank = command.name.find(' ');
+    const std::string_view parent = command.name.substr(0, blank == std::string_view::npos ? 0 : blank);
+    script.append("\ncomplete -c ").append(program.name).append(" -n '");
+    script.append(parent.empty() ? "__fish_use_subcommand" : "__fish_seen_subcommand_from ").append(parent);
+    script.append("' -a ").append(command.name.substr(parent.empty() ? 0 : blank + 1));
+    script.append(" -d '").append(command.help).append("'");
+  }
+  return script;
+}
+
+}  // namespace
+
+int PrintCompletion(const Program& program, std::string_view shell) {
+  if (shell == "powershell") return Refuse(kExitBadFeature, "there is no completion for powershell");
+  if (shell == "zsh") PrintLine("autoload -U +X compinit && compinit -u\nautoload -U +X bashcompinit && bashcompinit");
+  PrintLine(shell == "fish" ? FishScript(program) : BashScript(program));
+  return 0;
+}
+
+}  // namespace quorate::cli::etcdctl

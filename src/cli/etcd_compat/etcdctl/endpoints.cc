@@ -1,0 +1,248 @@
+// `etcdctl endpoint` and `defrag`: each endpoint asked for itself, and named as it was written.
+#include <chrono>
+#include <cstdio>
+#include <functional>
+#include <future>
+#include <string>
+#include <vector>
+
+#include "base/quantities.h"
+#include "cli/common/fields.h"
+#include "cli/common/json.h"
+#include "cli/data/endpoint_print.h"
+#include "cli/etcd_compat/etcdctl/commands.h"
+#include "cli/etcd_compat/etcdctl/go_text.h"
+#include "cli/etcd_compat/etcdctl/show.h"
+
+namespace quorate::cli::etcdctl {
+namespace {
+
+// With --cluster the client addresses of all members.
+Result<std::vector<std::string>> EndpointsToAsk(const Call& call) {
+  std::vector<std::string> endpoints;
+  if (!call.flags.Is("cluster")) {
+    for (const std::string_view endpoint : SplitList(call.connection.endpoints)) endpoints.emplace_back(endpoint);
+    return endpoints;
+  }
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(call.connection);
+  if (!client.ok()) return client.status();
+  const auto members = (*client)->MemberList(etcdserverpb::MemberListRequest());
+  if (!members.ok()) {
+    return Status::InvalidArgument("failed to fetch endpoints from etcd cluster member list: " +
+                                   EtcdctlWords(members.status()));
+  }
+  for (const etcdserverpb::Member& member : members->members()) {
+    endpoints.insert(endpoints.end(), member.clienturls().begin(), member.clienturls().end());
+  }
+  return endpoints;
+}
+
+template <class Answer>
+struct Asked {
+  std::string endpoint;
+  Result<Answer> answer;
+};
+
+// One after another.
+template <class Answer>
+Result<std::vector<Asked<Answer>>> AskEndpoints(Call& call,
+                                                const std::function<Result<Answer>(client::EtcdClient& client)>& ask) {
+  const Result<std::vector<std::string>> endpoints = EndpointsToAsk(call);
+  if (!endpoints.ok()) return endpoints.status();
+  std::vector<Asked<Answer>> asked;
+  for (const std::string& endpoint : *endpoints) {
+    ConnectionArguments one = call.connection;
+    one.endpoints = endpoint;
+    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(one);
+    if (!client.ok()) return client.status();
+    asked.push_back({endpoint, ask(**client)});
+  }
+  return asked;
+}
+
+struct Health {
+  std::string endpoint;
+  std::string took;
+  std::string error;
+};
+
+// A read that needs a quorum, or its refusal for want of permission; then the alarms.
+std::string Illness(client::EtcdClient& client) {
+  etcdserverpb::RangeRequest request;
+  request.set_key("health");
+  const Status read = client.Range(request).status();
+  if (read.code() == StatusCode::kPermissionDenied) return "";
+  if (!read.ok()) return EtcdctlWords(read);
+  const auto alarms = client.Alarm(etcdserverpb::AlarmRequest());
+  if (!alarms.ok()) return "Unable to fetch the alarm list";
+  std::string active;
+  for (const auto& alarm : alarms->alarms()) active += etcdserverpb::AlarmType_Name(alarm.alarm()) + " ";
+  return active.empty() ? "" : "Active Alarm(s): " + active;
+}
+
+Health Examine(ConnectionArguments arguments, const std::string& endpoint) {
+  arguments.endpoints = endpoint;
+  const auto begun = std::chrono::steady_clock::now();
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
+  const std::string error = client.ok() ? Illness(**client) : client.status().message();
+  return {endpoint, TimeText(std::chrono::steady_clock::now() - begun), error};
+}
+
+std::string HealthJson(const Health& health) {
+  JsonObject line;
+  line.Add("endpoint", health.endpoint).Add("health", health.error.empty()).Add("took", health.took);
+  if (!health.error.empty()) line.Add("error", health.error);
+  return line.Line();
+}
+
+void PrintHealth(const Health& health) {
+  if (health.error.empty()) {
+    PrintLine(health.endpoint + " is healthy: successfully committed proposal: took = " + health.took);
+    return;
+  }
+  std::fflush(stdout);
+  std::fprintf(stderr, "%s is unhealthy: failed to commit proposal: %s\n", health.endpoint.c_str(),
+               health.error.c_str());
+}
+
+int PrintHealths(const std::string& form, const std::vector<Health>& all) {
+  std::vector<std::vector<std::string>> rows;
+  std::vector<std::string> json;
+  for (const Health& health : all) {
+    const std::string good = health.error.empty() ? "true" : "false";
+    rows.push_back({health.endpoint, good, health.took, health.error});
+    json.push_back(HealthJson(health));
+    if (form == "simple") PrintHealth(health);
+    if (form == "fields") {
+      PrintLine(FieldLine("Endpoint", GoQuoted(health.endpoint)) + FieldLine("Health", good) +
+                FieldLine("Took", health.took) + FieldLine("Error", health.error));
+    }
+  }
+  if (form == "protobuf") return RefuseForm(form);
+  if (form == "table") PrintTable({"endpoint", "health", "took", "error"}, rows);
+  if (form == "json") PrintLine("[" + Joined(json, ",") + "]");
+  return 0;
+}
+
+// {"Endpoint":"...","Status":{...}}
+std::string NamedJson(const std::string& endpoint, const char* what, const google::protobuf::Message& answer) {
+  return "{\"Endpoint\":" + JsonString(endpoint) + ",\"" + what + "\":" + EtcdJson(answer) + "}";
+}
+
+// What a client of etcd 3.5 does not know it does not show.
+etcdserverpb::StatusResponse Known(etcdserverpb::StatusResponse status) {
+  status.clear_storageversion();
+  status.clear_dbsizequota();
+  status.clear_downgradeinfo();
+  return status;
+}
+
+}  // namespace
+
+int TellHealth(Call& call) {
+  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  const Result<std::vector<std::string>> endpoints = EndpointsToAsk(call);
+  if (!endpoints.ok()) return Refuse(kExitError, endpoints.status().message());
+  std::vector<std::future<Health>> examined;
+  for (const std::string& endpoint : *endpoints) {
+    examined.push_back(std::async(std::launch::async, Examine, call.connection, endpoint));
+  }
+  std::vector<Health> all;
+  bool good = true;
+  for (std::future<Health>& one : examined) {
+    all.push_back(one.get());
+    good = good && all.back().error.empty();
+  }
+  const int exit = PrintHealths(call.connection.write_out, all);
+  return exit != 0 || good ? exit : Refuse(kExitError, "unhealthy cluster");
+}
+
+int TellStatus(Call& call) {
+  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  const auto asked = AskEndpoints<etcdserverpb::StatusResponse>(
+      call, [](client::EtcdClient& client) { return client.MemberStatus(); });
+  if (!asked.ok()) return Refuse(kExitError, asked.status().message());
+  const std::string& form = call.connection.write_out;
+  std::vector<std::vector<std::string>> rows;
+  std::vector<std::string> json;
+  int exit = 0;
+  for (const auto& [endpoint, answer] : *asked) {
+    if (!answer.ok()) {
+      std::fflush(stdout);
+      std::fprintf(stderr, "Failed to get the status of endpoint %s (%s)\n", endpoint.c_str(),
+                   EtcdctlWords(answer.status()).c_str());
+      exit = kExitError;
+      continue;
+    }
+    rows.push_back(StatusRow(endpoint, *answer));
+    json.push_back(NamedJson(endpoint, "Status", Known(*answer)));
+    if (form == "simple") PrintLine(Joined(rows.back(), ", "));
+    if (form == "fields") PrintLine(StatusFields(endpoint, *answer));
+  }
+  if (form == "protobuf") return RefuseForm(form);
+  if (form == "json") PrintLine("[" + Joined(json, ",") + "]");
+  if (form == "table") {
+    PrintTable({"endpoint", "ID", "version", "db size", "is leader", "is learner", "raft term", "raft index",
+                "raft applied index", "errors"},
+               rows);
+  }
+  return exit;
+}
+
+int TellHashes(Call& call) {
+  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  const auto asked = AskEndpoints<etcdserverpb::HashKVResponse>(call, [&](client::EtcdClient& client) {
+    etcdserverpb::HashKVRequest request;
+    request.set_revision(call.flags.Int("rev"));
+    Result<etcdserverpb::HashKVResponse> hash = client.HashKv(request);
+    if (hash.ok()) hash->clear_hash_revision();  // etcd 3.6's
+    return hash;
+  });
+  if (!asked.ok()) return Refuse(kExitError, asked.status().message());
+  const std::string& form = call.connection.write_out;
+  std::vector<std::vector<std::string>> rows;
+  std::vector<std::string> json;
+  Status failure;
+  for (const auto& [endpoint, answer] : *asked) {
+    if (!answer.ok()) {
+      failure = answer.status();
+      std::fflush(stdout);
+      std::fprintf(stderr, "Failed to get the hash of endpoint %s (%s)\n", endpoint.c_str(),
+                   EtcdctlWords(failure).c_str());
+      continue;
+    }
+    rows.push_back({endpoint, std::to_string(answer->hash())});
+    json.push_back(NamedJson(endpoint, "HashKV", *answer));
+    if (form == "simple") PrintLine(Joined(rows.back(), ", "));
+    if (form == "fields") {
+      PrintLine(EtcdFields(answer->header()) + FieldLine("Endpoint", GoQuoted(endpoint)) +
+                FieldLine("Hash", rows.back()[1]));
+    }
+  }
+  if (form == "protobuf") return RefuseForm(form);
+  if (form == "json") PrintLine("[" + Joined(json, ",") + "]");
+  if (form == "table") PrintTable({"endpoint", "hash"}, rows);
+  return failure.ok() ? 0 : RefuseAnswer(failure);
+}
+
+int Defragment(Call& call) {
+  if (!call.flags.Text("data-dir").empty()) return DefragmentDirectory(call);
+  if (const int exit = ReadConnection(call); exit != 0) return exit;
+  const auto asked = AskEndpoints<etcdserverpb::DefragmentResponse>(
+      call, [](client::EtcdClient& client) { return client.Defragment(); });
+  if (!asked.ok()) return Refuse(kExitError, asked.status().message());
+  int exit = 0;
+  for (const auto& [endpoint, answer] : *asked) {
+    if (answer.ok()) {
+      PrintLine("Finished defragmenting etcd member[" + endpoint + "]");
+      continue;
+    }
+    exit = kExitError;
+    std::fflush(stdout);
+    std::fprintf(stderr, "Failed to defragment etcd member[%s] (%s)\n", endpoint.c_str(),
+                 EtcdctlWords(answer.status()).c_str());
+  }
+  return exit;
+}
+
+}  // namespace quorate::cli::etcdctl

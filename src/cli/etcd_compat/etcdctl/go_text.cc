@@ -1,0 +1,153 @@
+#include "cli/etcd_compat/etcdctl/go_text.h"
+
+#include <array>
+#include <charconv>
+#include <system_error>
+
+#include "base/quantities.h"
+#include "cli/common/fields.h"
+
+namespace quorate::cli::etcdctl {
+namespace {
+
+// strconv's base 0: takes the prefix that says the base.
+int TakeBase(std::string_view* digits) {
+  constexpr std::array<std::pair<std::string_view, int>, 3> kPrefixes{{{"xX", 16}, {"oO", 8}, {"bB", 2}}};
+  if (digits->size() < 2 || digits->front() != '0') return 10;
+  for (const auto& [letters, base] : kPrefixes) {
+    if (letters.find((*digits)[1]) == std::string_view::npos) continue;
+    digits->remove_prefix(2);
+    return base;
+  }
+  return 8;
+}
+
+template <class Number>
+Result<Number> ParseNumber(const char* function, std::string_view text, int base) {
+  const auto wrong = [&](const char* why) {
+    return Status::InvalidArgument(std::string("strconv.") + function + ": parsing " + GoQuoted(text) + ": " + why);
+  };
+  std::string_view digits = text;
+  const bool negative = std::is_signed_v<Number> && digits.starts_with('-');
+  if (std::is_signed_v<Number> && (negative || digits.starts_with('+'))) digits.remove_prefix(1);
+  if (base == 0) base = TakeBase(&digits);
+  if (digits.empty() || digits.front() == '-') return wrong("invalid syntax");
+  const std::string number = (negative ? "-" : "") + std::string(digits);
+  Number value = 0;
+  const char* const end = number.data() + number.size();
+  const auto [stop, error] = std::from_chars(number.data(), end, value, base);
+  if (stop != end || error == std::errc::invalid_argument) return wrong("invalid syntax");
+  if (error == std::errc::result_out_of_range) return wrong("value out of range");
+  return value;
+}
+
+void AppendUtf8(std::uint32_t code, std::string* out) {
+  if (code < 0x80) {
+    *out += static_cast<char>(code);
+  } else if (code < 0x800) {
+    *out += static_cast<char>(0xc0 | code >> 6);
+    *out += static_cast<char>(0x80 | (code & 0x3f));
+  } else if (code < 0x10000) {
+    *out += static_cast<char>(0xe0 | code >> 12);
+    *out += static_cast<char>(0x80 | (code >> 6 & 0x3f));
+    *out += static_cast<char>(0x80 | (code & 0x3f));
+  } else {
+    *out += static_cast<char>(0xf0 | code >> 18);
+    *out += static_cast<char>(0x80 | (code >> 12 & 0x3f));
+    *out += static_cast<char>(0x80 | (code >> 6 & 0x3f));
+    *out += static_cast<char>(0x80 | (code & 0x3f));
+  }
+}
+
+// What stands behind a backslash. False: Go does not know it.
+bool TakeEscape(std::string_view* rest, std::string* out) {
+  constexpr std::string_view kLetters = "abfnrtv\\\"";
+  constexpr std::string_view kMeanings = "\a\b\f\n\r\t\v\\\"";
+  if (rest->empty()) return false;
+  const char kind = rest->front();
+  if (const std::size_t at = kLetters.find(kind); at != std::string_view::npos) {
+    *out += kMeanings[at];
+    rest->remove_prefix(1);
+    return true;
+  }
+  const bool octal = kind >= '0' && kind <= '7';
+  const std::size_t length = octal ? 3 : kind == 'x' ? 2 : kind == 'u' ? 4 : kind == 'U' ? 8 : 0;
+  if (!octal) rest->remove_prefix(1);
+  std::uint32_t code = 0;
+  const std::string_view digits = rest->substr(0, length);
+  const auto [stop, error] = std::from_chars(digits.data(), digits.data() + digits.size(), code, octal ? 8 : 16);
+  if (length == 0 || digits.size() < length || error != std::errc() || stop != digits.data() + length) return false;
+  rest->remove_prefix(length);
+  if (length > 3 && (code > 0x10ffff || (code >= 0xd800 && code < 0xe000))) return false;
+  if (length > 3) {
+    AppendUtf8(code, out);
+  } else if (code > 0xff) {
+    return false;
+  } else {
+    *out += static_cast<char>(code);
+  }
+  return true;
+}
+
+}  // namespace
+
+Result<std::int64_t> ParseInt(std::string_view text, int base) {
+  return ParseNumber<std::int64_t>("ParseInt", text, base);
+}
+
+Result<std::uint64_t> ParseUint(std::string_view text, int base) {
+  return ParseNumber<std::uint64_t>("ParseUint", text, base);
+}
+
+Result<bool> ParseBool(std::string_view text) {
+  Result<bool> value = ParseSwitch(text);
+  if (value.ok() && Trim(text) == text) return value;
+  return Status::InvalidArgument("strconv.ParseBool: parsing " + GoQuoted(text) + ": invalid syntax");
+}
+
+Result<std::chrono::nanoseconds> ParseTime(std::string_view text) {
+  const Result<std::uint64_t> time = ParseDuration(text);
+  if (time.ok()) return std::chrono::nanoseconds(*time);
+  const bool bare = !text.empty() && text.find_first_not_of("0123456789.") == std::string_view::npos;
+  return Status::InvalidArgument((bare ? "time: missing unit in duration " : "time: invalid duration ") +
+                                 GoQuoted(text));
+}
+
+std::string TimeText(std::chrono::nanoseconds time) {
+  const auto ns = static_cast<std::uint64_t>(time.count());
+  if (ns == 0) return "0s";
+  // `count` of a unit of `unit` nanoseconds, without zeros at the end.
+  const auto text = [](std::uint64_t count, std::uint64_t unit) {
+    std::string out = std::to_string(count / unit);
+    if (count % unit == 0) return out;
+    std::string fraction = std::to_string(unit + count % unit).substr(1);
+    fraction.erase(fraction.find_last_not_of('0') + 1);
+    return out + "." + fraction;
+  };
+  if (ns < 1000) return std::to_string(ns) + "ns";
+  if (ns < 1'000'000) return text(ns, 1000) + "µs";
+  if (ns < kNsPerSecond) return text(ns, 1'000'000) + "ms";
+  const std::uint64_t minutes = ns / kNsPerSecond / 60;
+  std::string out = minutes >= 60 ? std::to_string(minutes / 60) + "h" : "";
+  if (minutes > 0) out += std::to_string(minutes % 60) + "m";
+  return out + text(ns % (60 * kNsPerSecond), kNsPerSecond) + "s";
+}
+
+std::optional<std::string> TakeQuoted(std::string_view* rest) {
+  if (rest->empty() || (rest->front() != '"' && rest->front() != '`')) return std::nullopt;
+  const char quote = rest->front();
+  std::string word;
+  for (rest->remove_prefix(1); !rest->empty();) {
+    const char c = rest->front();
+    rest->remove_prefix(1);
+    if (c == quote) return word;
+    if (c != '\\' || quote == '`') {
+      word += c;
+    } else if (!TakeEscape(rest, &word)) {
+      return std::nullopt;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::cli::etcdctl

@@ -1,0 +1,230 @@
+#include "cli/etcd_compat/etcdctl/kv.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <utility>
+
+#include "base/prefix.h"
+#include "cli/common/fields.h"
+#include "cli/common/input.h"
+#include "cli/data/kv_print.h"
+#include "cli/etcd_compat/etcdctl/go_text.h"
+#include "cli/etcd_compat/etcdctl/show.h"
+
+namespace quorate::cli::etcdctl {
+namespace {
+
+using etcdserverpb::RangeRequest;
+
+const std::string kOpenEnd(1, '\0');  // also the least key
+
+struct Keys {
+  std::string key;
+  std::string end;
+};
+
+Result<Keys> KeysOf(const std::string& command, const Flags& flags, const std::vector<std::string>& arguments) {
+  const bool prefix = flags.Is("prefix");
+  const bool from_key = flags.Is("from-key");
+  if (arguments.empty() || (command == "del" && arguments.size() > 2)) {
+    return Status::InvalidArgument(command +
+                                   " command needs one argument as key and an optional argument as range_end");
+  }
+  if (prefix && from_key) {
+    return Status::InvalidArgument("`--prefix` and `--from-key` cannot be set at the same time, choose one");
+  }
+  if (arguments.size() > 1 && (prefix || from_key)) {
+    return Status::InvalidArgument(
+        "too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
+  }
+  Keys keys{arguments[0], arguments.size() > 1 ? arguments[1] : ""};
+  if (prefix) keys.end = PrefixEnd(keys.key);
+  if (from_key) keys.end = kOpenEnd;
+  if ((prefix || from_key) && keys.key.empty()) keys.key = kOpenEnd;
+  return keys;
+}
+
+std::string Upper(std::string text) {
+  for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return text;
+}
+
+// A flag's value that is one of `words`, in any case; the first stands for none.
+template <class Value, std::size_t kCount>
+Result<Value> Choice(const char* what, const std::string& given,
+                     const std::array<std::pair<const char*, Value>, kCount>& words) {
+  for (const auto& [word, value] : words) {
+    if (Upper(given) == word) return value;
+  }
+  return Status(StatusCode::kUnimplemented, std::string("bad sort ") + what + " " + given);
+}
+
+Status AddSorting(const Flags& flags, RangeRequest* request) {
+  static constexpr std::array<std::pair<const char*, RangeRequest::SortOrder>, 3> kOrders{
+      {{"", RangeRequest::NONE}, {"ASCEND", RangeRequest::ASCEND}, {"DESCEND", RangeRequest::DESCEND}}};
+  static constexpr std::array<std::pair<const char*, RangeRequest::SortTarget>, 6> kTargets{
+      {{"", RangeRequest::KEY},
+       {"CREATE", RangeRequest::CREATE},
+       {"KEY", RangeRequest::KEY},
+       {"MODIFY", RangeRequest::MOD},
+       {"VALUE", RangeRequest::VALUE},
+       {"VERSION", RangeRequest::VERSION}}};
+  const auto order = Choice("order", flags.Text("order"), kOrders);
+  if (!order.ok()) return order.status();
+  const auto target = Choice("target", flags.Text("sort-by"), kTargets);
+  if (!target.ok()) return target.status();
+  request->set_sort_order(*order);
+  request->set_sort_target(*target);
+  return Status::Ok();
+}
+
+PrintStyle StyleOf(const Call& call, bool values_only = false) {
+  return {.values_only = values_only, .hex = call.connection.hex};
+}
+
+constexpr const char* kPutNeeds = "put command needs 1 argument and input from stdin or 2 arguments";
+
+}  // namespace
+
+std::vector<Flag> GetFlags() {
+  return {{"consistency", Kind::kText, "l", "l: linearizable, s: serializable, from the asked member's state"},
+          {"count-only", Kind::kSwitch, "false", "only how many keys, with --write-out=fields"},
+          {"from-key", Kind::kSwitch, "false", "every key from this one on, in byte order"},
+          {"keys-only", Kind::kSwitch, "false", "keys without their values"},
+          {"limit", Kind::kInt, "0", "at most so many keys; 0: all"},
+          {"order", Kind::kText, "", "ASCEND (as without it) or DESCEND"},
+          {"prefix", Kind::kSwitch, "false", "every key that begins with this one"},
+          {"print-value-only", Kind::kSwitch, "false", "values without their keys, with --write-out=simple"},
+          {"rev", Kind::kInt, "0", "as of this revision; 0: now"},
+          {"sort-by", Kind::kText, "", "CREATE, KEY, MODIFY, VALUE or VERSION"}};
+}
+
+std::vector<Flag> PutFlags() {
+  return {{"ignore-lease", Kind::kSwitch, "false", "keep the lease that the key has"},
+          {"ignore-value", Kind::kSwitch, "false", "keep the value that the key has"},
+          {"lease", Kind::kText, "0", "the lease that the key lives by, in hexadecimal"},
+          {"prev-kv", Kind::kSwitch, "false", "show what was there before"}};
+}
+
+std::vector<Flag> DelFlags() {
+  return {{"from-key", Kind::kSwitch, "false", "every key from this one on, in byte order"},
+          {"prefix", Kind::kSwitch, "false", "every key that begins with this one"},
+          {"prev-kv", Kind::kSwitch, "false", "show what was deleted"},
+          {"range", Kind::kSwitch, "false", "taken, and not needed: a second argument is the end of a range"}};
+}
+
+int RefuseRequest(const Status& status) {
+  return Refuse(status.code() == StatusCode::kUnimplemented ? kExitBadFeature : kExitBadArguments, status.message());
+}
+
+Result<RangeRequest> RangeOf(const Flags& flags, const std::vector<std::string>& arguments) {
+  const Result<Keys> keys = KeysOf("get", flags, arguments);
+  if (!keys.ok()) return keys.status();
+  if (flags.Is("keys-only") && flags.Is("count-only")) {
+    return Status::InvalidArgument("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
+  }
+  const std::string& consistency = flags.Text("consistency");
+  if (consistency != "l" && consistency != "s") {
+    return Status(StatusCode::kUnimplemented, "unknown consistency flag " + GoQuoted(consistency));
+  }
+  RangeRequest request;
+  RETURN_IF_ERROR(AddSorting(flags, &request));
+  request.set_key(keys->key);
+  request.set_range_end(keys->end);
+  request.set_serializable(consistency == "s");
+  request.set_limit(flags.Int("limit"));
+  request.set_revision(std::max<std::int64_t>(flags.Int("rev"), 0));
+  request.set_keys_only(flags.Is("keys-only"));
+  request.set_count_only(flags.Is("count-only"));
+  return request;
+}
+
+Result<etcdserverpb::DeleteRangeRequest> DeleteOf(const Flags& flags, const std::vector<std::string>& arguments) {
+  const Result<Keys> keys = KeysOf("del", flags, arguments);
+  if (!keys.ok()) return keys.status();
+  etcdserverpb::DeleteRangeRequest request;
+  request.set_key(keys->key);
+  request.set_range_end(keys->end);
+  request.set_prev_kv(flags.Is("prev-kv"));
+  return request;
+}
+
+Result<etcdserverpb::PutRequest> PutOf(const Flags& flags, const std::vector<std::string>& arguments,
+                                       const std::string& value) {
+  if (arguments.empty()) return Status::InvalidArgument(kPutNeeds);
+  etcdserverpb::PutRequest request;
+  request.set_key(arguments[0]);
+  request.set_ignore_value(flags.Is("ignore-value"));
+  request.set_ignore_lease(flags.Is("ignore-lease"));
+  request.set_prev_kv(flags.Is("prev-kv"));
+  if (request.ignore_value() && arguments.size() > 1) {
+    return Status::InvalidArgument("put command needs only 1 argument when 'ignore-value' is set");
+  }
+  if (!request.ignore_value()) {
+    if (arguments.size() < 2 && value.empty()) return Status::InvalidArgument(kPutNeeds);
+    request.set_value(arguments.size() > 1 ? arguments[1] : value);
+  }
+  const Result<std::int64_t> lease = ParseInt(flags.Text("lease"), 16);
+  if (!lease.ok()) {
+    return Status::InvalidArgument("bad lease ID (" + lease.status().message() + "), expecting ID in Hex");
+  }
+  request.set_lease(*lease);
+  return request;
+}
+
+int GetKeys(Call& call) {
+  const Result<RangeRequest> request = RangeOf(call.flags, call.arguments);
+  if (!request.ok()) return RefuseRequest(request.status());
+  return WithClient(call, [&](client::EtcdClient& client) {
+    const Result<etcdserverpb::RangeResponse> found = client.Range(*request);
+    if (!found.ok()) return RefuseAnswer(found.status());
+    if (request->count_only() && call.connection.write_out != "fields") {
+      return Refuse(kExitBadArguments, "--count-only is only for `--write-out=fields`");
+    }
+    const bool values_only = call.flags.Is("print-value-only");
+    if (values_only && call.connection.write_out != "simple") {
+      return Refuse(kExitBadArguments, "print-value-only is only for `--write-out=simple`");
+    }
+    return Show(call, found, [&](const auto& answer) { Print(answer, StyleOf(call, values_only)); });
+  });
+}
+
+int PutKey(Call& call) {
+  std::string value;
+  if (call.arguments.size() == 1 && !call.flags.Is("ignore-value")) {
+    Result<std::string> input = ReadAll();
+    if (!input.ok()) return Refuse(kExitBadArguments, input.status().message());
+    value = *std::move(input);
+  }
+  const Result<etcdserverpb::PutRequest> request = PutOf(call.flags, call.arguments, value);
+  if (!request.ok()) return RefuseRequest(request.status());
+  return WithClient(call, [&](client::EtcdClient& client) {
+    return Show(call, client.Put(*request), [&](const auto& answer) { Print(answer, StyleOf(call)); });
+  });
+}
+
+int DeleteKeys(Call& call) {
+  const Result<etcdserverpb::DeleteRangeRequest> request = DeleteOf(call.flags, call.arguments);
+  if (!request.ok()) return RefuseRequest(request.status());
+  return WithClient(call, [&](client::EtcdClient& client) {
+    return Show(call, client.DeleteRange(*request), [&](const auto& answer) { Print(answer, StyleOf(call)); });
+  });
+}
+
+int CompactKeys(Call& call) {
+  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "compaction command needs 1 argument");
+  const Result<std::int64_t> revision = ParseInt(call.arguments[0], 10);
+  if (!revision.ok()) return Refuse(kExitError, revision.status().message());
+  return WithClient(call, [&](client::EtcdClient& client) {
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(*revision);
+    request.set_physical(call.flags.Is("physical"));
+    const Status compacted = client.Compact(request).status();
+    if (!compacted.ok()) return RefuseAnswer(compacted);
+    PrintLine("compacted revision " + std::to_string(*revision));
+    return 0;
+  });
+}
+
+}  // namespace quorate::cli::etcdctl

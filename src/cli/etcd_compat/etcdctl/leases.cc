@@ -1,0 +1,117 @@
+// `etcdctl lease`.
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <thread>
+
+#include "cli/common/lease_id.h"
+#include "cli/data/lease_print.h"
+#include "cli/etcd_compat/etcdctl/commands.h"
+#include "cli/etcd_compat/etcdctl/go_text.h"
+#include "cli/etcd_compat/etcdctl/show.h"
+
+namespace quorate::cli::etcdctl {
+namespace {
+
+// Runs `ask` with the one argument as a lease's id.
+template <class Ask>
+int WithLease(Call& call, const char* needs, Ask ask, double patience_seconds = 0) {
+  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, needs);
+  const Result<std::int64_t> id = ParseInt(call.arguments[0], 16);
+  if (!id.ok()) {
+    return Refuse(kExitBadArguments, "bad lease ID arg (" + id.status().message() + "), expecting ID in Hex");
+  }
+  return WithClient(
+      call, [&](client::EtcdClient& client) { return ask(client, *id); }, patience_seconds);
+}
+
+// etcdctl's JSON of most of these is not that of the message.
+template <class Answer, class Simple>
+int ShowLease(const Call& call, const Result<Answer>& answer, Simple simple, int exit = kExitError,
+              const std::string& failed = {}) {
+  if (!answer.ok() || call.connection.write_out != "json") return Show(call, answer, simple, exit, failed);
+  PrintLine(LeaseEtcdJson(*answer));
+  return 0;
+}
+
+std::string NameOf(std::int64_t lease) {
+  return "lease " + LeaseHex16(lease);
+}
+
+int ShowRenewal(const Call& call, const Result<etcdserverpb::LeaseKeepAliveResponse>& renewed) {
+  return ShowLease(
+      call, renewed,
+      [](const auto& answer) {
+        PrintLine(NameOf(answer.id()) + " keepalived with TTL(" + std::to_string(answer.ttl()) + ")");
+      },
+      kExitBadConnection);
+}
+
+}  // namespace
+
+int GrantLease(Call& call) {
+  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "lease grant command needs TTL argument");
+  const Result<std::int64_t> ttl = ParseInt(call.arguments[0], 10);
+  if (!ttl.ok()) return Refuse(kExitBadArguments, "bad TTL (" + ttl.status().message() + ")");
+  return WithClient(call, [&](client::EtcdClient& client) {
+    etcdserverpb::LeaseGrantRequest request;
+    request.set_ttl(*ttl);
+    const auto simple = [](const auto& granted) {
+      PrintLine(NameOf(granted.id()) + " granted with TTL(" + std::to_string(granted.ttl()) + "s)");
+    };
+    return ShowLease(call, client.LeaseGrant(request), simple, kExitError, "failed to grant lease");
+  });
+}
+
+int RevokeLease(Call& call) {
+  return WithLease(call, "lease revoke command needs 1 argument", [&](client::EtcdClient& client, std::int64_t id) {
+    etcdserverpb::LeaseRevokeRequest request;
+    request.set_id(id);
+    const auto simple = [&](const auto&) { PrintLine(NameOf(id) + " revoked"); };
+    return Show(call, client.LeaseRevoke(request), simple, kExitError, "failed to revoke lease");
+  });
+}
+
+int TellLease(Call& call) {
+  const auto ask = [&](client::EtcdClient& client, std::int64_t id) {
+    const bool keys = call.flags.Is("keys");
+    etcdserverpb::LeaseTimeToLiveRequest request;
+    request.set_id(id);
+    request.set_keys(keys);
+    const auto simple = [&](const auto& lease) { PrintLine(TimeToLiveText(lease, keys)); };
+    return ShowLease(call, client.LeaseTimeToLive(request), simple, kExitBadConnection);
+  };
+  return WithLease(call, "lease timetolive command needs lease ID as argument", ask);
+}
+
+// Without --once three times in each TTL, until the lease has ended.
+int KeepLease(Call& call) {
+  const bool once = call.flags.Is("once");
+  const auto ask = [&](client::EtcdClient& client, std::int64_t id) {
+    for (;;) {
+      const Result<etcdserverpb::LeaseKeepAliveResponse> renewed = client.LeaseKeepAliveOnce(id);
+      if (renewed.ok() && renewed->ttl() <= 0) {
+        if (once) return Refuse(kExitBadConnection, "etcdserver: requested lease not found");
+        if (call.connection.write_out == "simple") PrintLine(NameOf(id) + " expired or revoked.");
+        return 0;
+      }
+      const int exit = ShowRenewal(call, renewed);
+      std::fflush(stdout);
+      if (exit != 0 || once) return exit;
+      std::this_thread::sleep_for(std::chrono::seconds(std::max<std::int64_t>(renewed->ttl(), 1)) / 3.0);
+    }
+  };
+  return WithLease(call, "lease keep-alive command needs lease ID as argument", ask, once ? 0 : kForever);
+}
+
+int ListLeases(Call& call) {
+  return WithClient(call, [&](client::EtcdClient& client) {
+    const auto simple = [](const auto& leases) {
+      PrintLine("found " + std::to_string(leases.leases_size()) + " leases");
+      for (const auto& lease : leases.leases()) PrintLine(LeaseHex16(lease.id()));
+    };
+    return ShowLease(call, client.LeaseLeases(), simple, kExitBadConnection);
+  });
+}
+
+}  // namespace quorate::cli::etcdctl

@@ -1,0 +1,41 @@
+// A command's way to the server and back: the client that the flags and variables ask for, the calls, and the answer
+// in the form that --write-out wants. Used by every command that asks a server. Thread rule: one thread.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "cli/common/output.h"
+#include "cli/etcd_compat/etcdctl/program.h"
+#include "cli/etcd_compat/etcdctl/refuse.h"
+
+namespace quorate::cli::etcdctl {
+
+// Reads ETCDCTL_* and the flags into call.connection. 0, or the exit status of a refusal, which has been said.
+int ReadConnection(Call& call);
+
+// The exit status of `run`, or of why there is no client. `patience_seconds`: how long a call may take, in place of
+// --command-timeout; a watch goes on when a member is back, however long there was none.
+inline constexpr double kForever = 1e6;
+int WithClient(Call& call, const std::function<int(client::EtcdClient& client)>& run, double patience_seconds = 0);
+
+// What a call ended with; who is not let in at all ends with 2.
+int RefuseAnswer(const Status& status, int exit = kExitError, const std::string& failed = {});
+int RefuseForm(const std::string& form);
+
+// The answer is printed by `simple` or as a whole message; a failure with `exit`, behind `failed` if that is not empty.
+template <class Answer, class Simple>
+int Show(const Call& call, const Result<Answer>& answer, Simple simple, int exit = kExitError,
+         const std::string& failed = {}) {
+  if (!answer.ok()) return RefuseAnswer(answer.status(), exit, failed);
+  const std::string& form = call.connection.write_out;
+  if (form == "table") return RefuseForm(form);
+  if (!PrintMessage(*answer, call.connection)) simple(*answer);
+  return 0;
+}
+
+// In a box, numbers to the right.
+void PrintTable(std::vector<std::string> header, const std::vector<std::vector<std::string>>& rows);
+
+}  // namespace quorate::cli::etcdctl

@@ -1,0 +1,175 @@
+// `etcdctl snapshot` and what etcdutl does: snapshots are saved in etcd's format, and both formats are restored. What
+// would change or copy an etcd's own directory is refused.
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "backup/etcd/reader.h"
+#include "backup/restore/restore.h"
+#include "base/crc32c.h"
+#include "base/quantities.h"
+#include "cli/admin/snapshot/snapshot_parts.h"
+#include "cli/common/fields.h"
+#include "cli/data/endpoint_print.h"
+#include "cli/etcd_compat/etcdctl/commands.h"
+#include "cli/etcd_compat/etcdctl/show.h"
+
+namespace quorate::cli::etcdctl {
+namespace {
+
+constexpr double kSilenceSeconds = 60;  // that a server may say nothing for, unless --command-timeout is given
+
+std::int64_t BigEndian(std::string_view bytes) {
+  std::uint64_t number = 0;
+  for (const char c : bytes.substr(0, 8)) number = number << 8 | static_cast<unsigned char>(c);
+  return static_cast<std::int64_t>(number);
+}
+
+// etcd's own hash, over the names, keys and values of all buckets.
+Result<SnapshotSummary> SummarizeEtcdFile(const std::string& path) {
+  const auto file = server::etcd_file::EtcdFileReader::Open(path);
+  if (!file.ok()) return file.status();
+  SnapshotSummary summary;
+  summary.bytes = (*file)->size_bytes() - (*file)->digest().size();
+  for (const std::string& bucket : (*file)->Buckets()) {
+    summary.hash = ExtendCrc32c(summary.hash, bucket);
+    RETURN_IF_ERROR((*file)->Walk(bucket, [&](std::string_view key, std::string_view value) {
+      summary.hash = ExtendCrc32c(ExtendCrc32c(summary.hash, key), value);
+      if (bucket == "key") summary.revision = BigEndian(key);
+      ++summary.keys;
+      return Status::Ok();
+    }));
+  }
+  return summary;
+}
+
+std::string Text(std::uint64_t number) {
+  return std::to_string(number);
+}
+
+int PrintSummary(const SnapshotSummary& summary, const std::string& form) {
+  char hash[9];
+  std::snprintf(hash, sizeof hash, "%x", summary.hash);
+  const std::string revision = std::to_string(summary.revision);
+  const std::vector<std::string> row{hash, revision, Text(summary.keys), SizeText(summary.bytes)};
+  if (form == "simple") {
+    PrintLine(Joined(row, ", "));
+  } else if (form == "table") {
+    PrintTable({"hash", "revision", "total keys", "total size"}, {row});
+  } else if (form == "json") {
+    PrintLine("{\"hash\":" + Text(summary.hash) + ",\"revision\":" + revision + ",\"totalKey\":" + Text(summary.keys) +
+              ",\"totalSize\":" + Text(summary.bytes) + "}");
+  } else if (form == "fields") {
+    std::fputs((FieldLine("Hash", Text(summary.hash)) + FieldLine("Revision", revision) +
+                FieldLine("Keys", Text(summary.keys)) + FieldLine("Size", Text(summary.bytes)))
+                   .c_str(),
+               stdout);
+  } else {
+    return form == "protobuf" ? RefuseForm(form) : Refuse(kExitBadFeature, "unsupported output format");
+  }
+  return 0;
+}
+
+// How the members speak to each other is said when they are started, not here.
+std::string WithoutTls(std::string urls) {
+  constexpr std::string_view kScheme = "https://";
+  for (std::size_t at = 0; (at = urls.find(kScheme)) != std::string::npos;) urls.replace(at, kScheme.size(), "http://");
+  return urls;
+}
+
+bool IsEmptyOrAbsent(const std::string& directory) {
+  std::error_code failed;
+  return !std::filesystem::exists(directory, failed) || std::filesystem::is_empty(directory, failed);
+}
+
+}  // namespace
+
+int SaveSnapshot(Call& call) {
+  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "snapshot save expects one argument");
+  const std::string& path = call.arguments[0];
+  const bool limited = call.flags.Given("command-timeout");
+  const auto save = [&](client::EtcdClient& client) {
+    const std::vector<std::string_view> endpoints = SplitList(call.connection.endpoints);
+    if (endpoints.size() != 1) {
+      return Refuse(kExitInterrupted, "snapshot must be requested to one selected node, not multiple [" +
+                                          Joined({endpoints.begin(), endpoints.end()}, " ") + "]");
+    }
+    const Status saved = SaveEtcdSnapshot(client, path);
+    if (!saved.ok()) return RefuseAnswer(saved, kExitInterrupted);
+    PrintLine("Snapshot saved at " + path);
+    return 0;
+  };
+  return WithClient(call, save, limited ? 0 : kSilenceSeconds);
+}
+
+int TellSnapshot(Call& call) {
+  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "snapshot status requires exactly one argument");
+  const std::string& path = call.arguments[0];
+  struct stat found = {};
+  if (::stat(path.c_str(), &found) != 0) {
+    const std::string why = errno == ENOENT ? "no such file or directory" : std::strerror(errno);
+    return Refuse(kExitError, "stat " + path + ": " + why);
+  }
+  const bool etcds = server::etcd_file::EtcdFileReader::Recognizes(path);
+  const Result<SnapshotSummary> summary = etcds ? SummarizeEtcdFile(path) : Summarize(path);
+  if (!summary.ok()) return Refuse(kExitError, summary.status().message());
+  return PrintSummary(*summary, call.flags.Text("write-out"));
+}
+
+int RestoreSnapshot(Call& call) {
+  const Flags& flags = call.flags;
+  if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "snapshot restore requires exactly one argument");
+  const std::int64_t bump = flags.Int("bump-revision");
+  if ((bump > 0) != flags.Is("mark-compacted")) {
+    return Refuse(kExitBadArguments, "--mark-compacted required if --revision-bump > 0");
+  }
+  server::ServeFlags serve;
+  serve.name = flags.Text("name");
+  serve.data_dir = flags.Text("data-dir").empty() ? serve.name + ".etcd" : flags.Text("data-dir");
+  serve.initial_cluster = WithoutTls(flags.Text("initial-cluster"));
+  serve.cluster_token = flags.Text("initial-cluster-token");
+  serve.advertise_peer = WithoutTls(flags.Text("initial-advertise-peer-urls"));
+  if (!IsEmptyOrAbsent(serve.data_dir)) {
+    return Refuse(kExitError, "data-dir " + GoQuoted(serve.data_dir) + " not empty or could not be read");
+  }
+  if (!flags.Text("wal-dir").empty()) {
+    std::fputs("--wal-dir is passed over: the log stands in the data directory\n", stderr);
+  }
+  std::error_code ignored;
+  std::filesystem::remove(serve.data_dir, ignored);  // an empty one; Restore makes it
+  server::RestoreOptions options;
+  options.file = call.arguments[0];
+  options.bump = bump;
+  Result<server::ServeConfig> config = server::Validate(serve);
+  if (!config.ok()) return Refuse(kExitError, config.status().message());
+  options.config = *std::move(config);
+  const Status restored = server::Restore(options).status();
+  return restored.ok() ? 0 : Refuse(kExitError, restored.message());
+}
+
+int DefragmentDirectory(Call& call) {
+  const std::string& directory = call.flags.Text("data-dir");
+  std::error_code failed;
+  if (std::filesystem::exists(directory + "/member", failed)) {
+    return Refuse(kExitError, directory + " is an etcd's directory, which is never written to");
+  }
+  if (!std::filesystem::exists(directory + "/wal", failed)) {
+    return Refuse(kExitError, directory + " is no data directory");
+  }
+  std::fputs("nothing to do: the storage gives free space back by itself\n", stderr);
+  return 0;
+}
+
+int RefuseBackup(Call& /*call*/) {
+  return Refuse(
+      kExitBadFeature,
+      "a data directory is not copied: save a snapshot with `etcdctl snapshot save FILE`, and restore it with "
+      "`etcdutl snapshot restore FILE --data-dir DIR`");
+}
+
+}  // namespace quorate::cli::etcdctl

@@ -1,0 +1,211 @@
+// `etcdctl txn`: compares and requests, a line each, from standard input; a blank line ends each of the three parts.
+#include <array>
+#include <optional>
+#include <utility>
+
+#include "base/quantities.h"
+#include "cli/common/fields.h"
+#include "cli/common/input.h"
+#include "cli/data/kv_print.h"
+#include "cli/etcd_compat/etcdctl/go_text.h"
+#include "cli/etcd_compat/etcdctl/kv.h"
+#include "cli/etcd_compat/etcdctl/show.h"
+
+namespace quorate::cli::etcdctl {
+namespace {
+
+using etcdserverpb::Compare;
+using etcdserverpb::RequestOp;
+
+// Says what is wrong with standard input; the request's own mistakes have exit statuses of their own.
+Status WrongInput(const std::string& why) {
+  return Status::FailedPrecondition(why);
+}
+
+int RefuseInput(const Status& status) {
+  if (status.code() == StatusCode::kFailedPrecondition) return Refuse(kExitInvalidInput, status.message());
+  return RefuseRequest(status);
+}
+
+bool IsBlank(char c) {
+  return c == ' ' || c == '\t' || c == '\r';
+}
+
+std::string TakeWord(std::string_view* rest) {
+  std::size_t end = 0;
+  while (end < rest->size() && !IsBlank((*rest)[end])) ++end;
+  std::string word(rest->substr(0, end));
+  rest->remove_prefix(end);
+  return word;
+}
+
+// True when there were any.
+bool TakeBlanks(std::string_view* rest) {
+  const std::size_t before = rest->size();
+  while (!rest->empty() && IsBlank(rest->front())) rest->remove_prefix(1);
+  return rest->size() != before;
+}
+
+struct Comparison {
+  std::string target;
+  std::string key;
+  std::string sign;
+  std::string value;
+};
+
+// TARGET("KEY") SIGN "VALUE"
+Result<Comparison> Dissect(const std::string& line) {
+  const std::size_t open = line.find('(');
+  if (open == std::string::npos) return WrongInput("malformed comparison: " + line);
+  Comparison found;
+  found.target = line.substr(0, open);
+  std::string_view rest = std::string_view(line).substr(open + 1);
+  TakeBlanks(&rest);
+  std::optional<std::string> value;
+  if (const std::optional<std::string> key = TakeQuoted(&rest)) {
+    found.key = *key;
+    if (rest.starts_with(')')) {
+      rest.remove_prefix(1);
+      if (TakeBlanks(&rest)) found.sign = TakeWord(&rest);
+      if (TakeBlanks(&rest)) value = TakeQuoted(&rest);
+    }
+  }
+  if (value) {
+    found.value = *value;
+    return found;
+  }
+  return WrongInput("malformed comparison: " + line + "; got " + found.target + "(" + GoQuoted(found.key) + ") " +
+                    found.sign + " \"\"");
+}
+
+Status SetNumber(const std::string& target, std::int64_t number, Compare* compare) {
+  if (target == "ver" || target == "version") {
+    compare->set_target(Compare::VERSION);
+    compare->set_version(number);
+  } else if (target == "c" || target == "create") {
+    compare->set_target(Compare::CREATE);
+    compare->set_create_revision(number);
+  } else if (target == "m" || target == "mod") {
+    compare->set_target(Compare::MOD);
+    compare->set_mod_revision(number);
+  } else {
+    compare->set_target(Compare::LEASE);
+    compare->set_lease(number);
+  }
+  return Status::Ok();
+}
+
+Status ReadCompare(const std::string& line, Compare* compare) {
+  constexpr std::array<std::pair<std::string_view, Compare::CompareResult>, 4> kSigns{
+      {{"=", Compare::EQUAL}, {"!=", Compare::NOT_EQUAL}, {">", Compare::GREATER}, {"<", Compare::LESS}}};
+  constexpr std::string_view kNumbers = " ver version c create m mod lease ";
+  const Result<Comparison> found = Dissect(line);
+  if (!found.ok()) return found.status();
+  compare->set_key(found->key);
+  if (found->target == "val" || found->target == "value") {
+    compare->set_target(Compare::VALUE);
+    compare->set_value(found->value);
+  } else if (kNumbers.find(" " + found->target + " ") == std::string_view::npos) {
+    return WrongInput("malformed comparison: " + line + " (unknown target " + found->target + ")");
+  } else {
+    const Result<std::int64_t> number = ParseInt(found->value, found->target == "lease" ? 16 : 10);
+    if (!number.ok()) return WrongInput("invalid txn compare request: " + line);
+    RETURN_IF_ERROR(SetNumber(found->target, *number, compare));
+  }
+  for (const auto& [sign, result] : kSigns) {
+    if (found->sign != sign) continue;
+    compare->set_result(result);
+    return Status::Ok();
+  }
+  return WrongInput("malformed comparison: " + line + " (unknown operator " + found->sign + ")");
+}
+
+template <class Request>
+Status Store(Result<Request> request, Request* out) {
+  if (!request.ok()) return request.status();
+  *out = *std::move(request);
+  return Status::Ok();
+}
+
+Status ReadRequest(const std::string& line, RequestOp* op) {
+  const std::optional<std::vector<std::string>> words = WordsOfLine(line);
+  if (!words || words->size() < 2) return WrongInput("invalid txn compare request: " + line);
+  const std::string& name = words->front();
+  if (name != "get" && name != "put" && name != "del") return WrongInput("invalid txn request: " + line);
+  Flags flags(name == "get" ? GetFlags() : name == "put" ? PutFlags() : DelFlags());
+  std::vector<std::string> arguments;
+  if (!flags.Parse({words->begin() + 1, words->end()}, &arguments).ok()) {
+    return WrongInput("invalid txn request: " + line);
+  }
+  if (name == "get") return Store(RangeOf(flags, arguments), op->mutable_request_range());
+  if (name == "put") return Store(PutOf(flags, arguments, ""), op->mutable_request_put());
+  return Store(DeleteOf(flags, arguments), op->mutable_request_delete_range());
+}
+
+// The lines of one part, up to its blank one.
+template <class Read>
+Status ReadPart(bool ask, const char* prompt, Read read) {
+  if (ask) PrintLine(prompt);
+  std::fflush(stdout);
+  for (;;) {
+    const std::optional<Result<std::string>> typed = ReadLine();
+    if (!typed) return WrongInput("EOF");
+    if (!typed->ok()) return WrongInput(typed->status().message());
+    const std::string line(Trim(**typed));
+    if (line.empty()) return Status::Ok();
+    RETURN_IF_ERROR(read(line));
+  }
+}
+
+Result<etcdserverpb::TxnRequest> ReadTxn(bool ask) {
+  etcdserverpb::TxnRequest txn;
+  RETURN_IF_ERROR(
+      ReadPart(ask, "compares:", [&](const std::string& line) { return ReadCompare(line, txn.add_compare()); }));
+  RETURN_IF_ERROR(ReadPart(ask, "success requests (get, put, del):", [&](const std::string& line) {
+    return ReadRequest(line, txn.add_success());
+  }));
+  RETURN_IF_ERROR(ReadPart(ask, "failure requests (get, put, del):", [&](const std::string& line) {
+    return ReadRequest(line, txn.add_failure());
+  }));
+  return txn;
+}
+
+}  // namespace
+
+std::optional<std::vector<std::string>> WordsOfLine(std::string_view line) {
+  std::vector<std::string> words;
+  while (TakeBlanks(&line), !line.empty()) {
+    const char first = line.front();
+    if (first != '"' && first != '\'') {
+      words.push_back(TakeWord(&line));
+      continue;
+    }
+    std::size_t end = 1;
+    while (end < line.size() && line[end] != first) end += first == '"' && line[end] == '\\' ? 2 : 1;
+    if (end >= line.size()) {
+      line.remove_prefix(1);  // a quotation mark without another is passed over
+      continue;
+    }
+    std::string_view word = line.substr(0, end + 1);
+    line.remove_prefix(end + 1);
+    if (first == '\'') {
+      words.emplace_back(word.substr(1, word.size() - 2));
+    } else if (std::optional<std::string> text = TakeQuoted(&word)) {
+      words.push_back(*std::move(text));
+    } else {
+      return std::nullopt;
+    }
+  }
+  return words;
+}
+
+int RunTxn(Call& call) {
+  if (!call.arguments.empty()) return Refuse(kExitBadArguments, "txn command does not accept argument");
+  return WithClient(call, [&](client::EtcdClient& client) {
+    const Result<etcdserverpb::TxnRequest> txn = ReadTxn(call.flags.Is("interactive"));
+    if (!txn.ok()) return RefuseInput(txn.status());
+    return Show(call, client.Txn(*txn), [&](const auto& answer) { Print(answer, {.hex = call.connection.hex}); });
+  });
+}
+
+}  // namespace quorate::cli::etcdctl

@@ -1,0 +1,175 @@
+// `etcdctl watch`: one watch, or with -i as many as lines of standard input begin; a command may be run on each change.
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "base/prefix.h"
+#include "cli/common/fields.h"
+#include "cli/common/input.h"
+#include "cli/common/subprocess.h"
+#include "cli/data/kv_print.h"
+#include "cli/data/watch_print.h"
+#include "cli/etcd_compat/etcdctl/kv.h"
+#include "cli/etcd_compat/etcdctl/show.h"
+
+namespace quorate::cli::etcdctl {
+namespace {
+
+struct Watch {
+  etcdserverpb::WatchCreateRequest create;
+  std::vector<std::string> command;  // run on each event
+};
+
+std::string FromEnvironment(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+// What stands behind "--" is the command; the rest of `words` is flags and keys. ETCDCTL_WATCH_KEY stands for the keys,
+// and not beside them.
+Result<Watch> ReadWatch(Flags flags, std::vector<std::string> words) {
+  Watch watch;
+  const auto separator = std::find(words.begin(), words.end(), "--");
+  if (separator != words.end()) {
+    watch.command.assign(separator + 1, words.end());
+    words.erase(separator, words.end());
+    if (watch.command.empty()) {
+      return Status::InvalidArgument("bad number of arguments (found separator --, but no commands)");
+    }
+  }
+  std::vector<std::string> keys;
+  RETURN_IF_ERROR(flags.Parse(words, &keys));
+  if (const std::string key = FromEnvironment("ETCDCTL_WATCH_KEY"); !key.empty()) {
+    if (!keys.empty()) {
+      return Status::InvalidArgument("bad number of arguments (found conflicting environment key)");
+    }
+    keys.push_back(key);
+    if (const std::string end = FromEnvironment("ETCDCTL_WATCH_RANGE_END"); !end.empty()) keys.push_back(end);
+  }
+  if (keys.empty()) return Status::InvalidArgument("bad number of arguments");
+  const bool prefix = flags.Is("prefix");
+  if (keys.size() > 1 && prefix) {
+    return Status::FailedPrecondition("`range_end` and `--prefix` are mutually exclusive");
+  }
+  watch.create.set_key(keys[0].empty() ? std::string(1, '\0') : keys[0]);
+  if (keys.size() > 1) watch.create.set_range_end(keys[1]);
+  if (prefix) watch.create.set_range_end(PrefixEnd(keys[0]));
+  watch.create.set_start_revision(flags.Int("rev"));
+  watch.create.set_prev_kv(flags.Is("prev-kv"));
+  watch.create.set_progress_notify(flags.Is("progress-notify"));
+  return watch;
+}
+
+void RunOnEvents(const Watch& watch, const etcdserverpb::WatchResponse& response) {
+  for (const mvccpb::Event& event : response.events()) {
+    Subprocess process(watch.command, EventVariables(event, response.header().revision()));
+    const int exit = process.error().empty() ? process.WaitForEnd() : 1;
+    if (exit == 0) continue;
+    std::string words;
+    for (const std::string& word : watch.command) words += (words.empty() ? "" : " ") + GoQuoted(word);
+    const std::string why = process.error().empty() ? "exit status " + std::to_string(exit) : process.error();
+    std::fprintf(stderr, "command [%s] error (%s)\n", words.c_str(), why.c_str());
+    ::_exit(kExitError);
+  }
+}
+
+// One answer: shown first, then the command for each of its events.
+void ShowAnswer(const Call& call, const Watch& watch, const etcdserverpb::WatchResponse& response) {
+  static std::mutex printing;
+  const std::lock_guard<std::mutex> lock(printing);
+  if (response.events_size() == 0 && response.created() && !response.canceled()) return;
+  if (response.canceled()) {
+    const std::string reason = response.compact_revision() != 0
+                                   ? "etcdserver: mvcc: required revision has been compacted"
+                                   : response.cancel_reason();
+    std::fprintf(stderr, "watch was canceled (%s)\n", reason.c_str());
+  } else if (response.events_size() == 0) {
+    std::printf("progress notify: %lld\n", static_cast<long long>(response.header().revision()));
+  }
+  if (call.connection.write_out == "json") {
+    PrintLine(WatchEtcdJson(response));
+  } else if (!PrintMessage(response, call.connection)) {
+    for (const mvccpb::Event& event : response.events()) Print(event, {.hex = call.connection.hex});
+  }
+  std::fflush(stdout);
+  if (!watch.command.empty()) RunOnEvents(watch, response);
+}
+
+// Until the server or Ctrl-C ends it.
+Status Follow(const Call& call, const Watch& watch, client::EtcdClient& client, const std::function<bool()>& stop) {
+  const auto show = [&](const etcdserverpb::WatchResponse& response) {
+    ShowAnswer(call, watch, response);
+    return true;
+  };
+  return client.Watch(watch.create, show, stop);
+}
+
+// Each watch has a thread and a client of its own.
+int FollowLines(Call& call) {
+  std::vector<std::shared_ptr<client::EtcdClient>> clients;
+  for (;;) {
+    const std::optional<Result<std::string>> typed = ReadLine();
+    if (!typed) ::_exit(Refuse(kExitInvalidInput, "Error reading watch request line: EOF"));
+    if (!typed->ok()) ::_exit(Refuse(kExitInvalidInput, typed->status().message()));
+    const std::string& line = **typed;
+    const std::vector<std::string> words = WordsOfLine(line).value_or(std::vector<std::string>());
+    if (words.empty()) {
+      std::fprintf(stderr, "Invalid command: %s (watch and progress supported)\n", line.c_str());
+    } else if (words[0] == "progress") {
+      for (const auto& client : clients) client->RequestProgress();
+    } else if (words[0] != "watch") {
+      std::fprintf(stderr, "Invalid command %s (only support watch)\n", line.c_str());
+    } else if (words.size() < 2 && FromEnvironment("ETCDCTL_WATCH_KEY").empty()) {
+      std::fprintf(stderr, "Invalid command %s (command type or key is not provided)\n", line.c_str());
+    } else {
+      Result<Watch> watch = ReadWatch(Flags(call.flags.known()), {words.begin() + 1, words.end()});
+      if (watch.status().code() == StatusCode::kFailedPrecondition) {
+        std::fprintf(stderr, "Invalid command %s (%s)\n", line.c_str(), watch.status().message().c_str());
+        continue;
+      }
+      Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(call.connection);
+      if (!watch.ok()) ::_exit(Refuse(kExitBadArguments, watch.status().message()));
+      if (!client.ok()) ::_exit(Refuse(kExitBadArguments, client.status().message()));
+      clients.emplace_back(*std::move(client));
+      std::thread([&call, watch = *std::move(watch), client = clients.back()] {
+        // It asks often enough to pass RequestProgress on. What the server said has been shown.
+        (void)Follow(call, watch, *client, [] { return false; });
+      }).detach();
+    }
+  }
+}
+
+}  // namespace
+
+int WatchKeys(Call& call) {
+  const std::string end = FromEnvironment("ETCDCTL_WATCH_RANGE_END");
+  if (FromEnvironment("ETCDCTL_WATCH_KEY").empty() && !end.empty()) {
+    return Refuse(kExitBadArguments, "ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=" + GoQuoted(end));
+  }
+  if (call.flags.Is("interactive")) {
+    const int exit = ReadConnection(call);
+    call.connection.timeout_seconds = kForever;
+    return exit != 0 ? exit : FollowLines(call);
+  }
+  const Result<Watch> watch = ReadWatch(Flags(call.flags.known()), call.words);
+  if (!watch.ok()) return Refuse(kExitBadArguments, watch.status().message());
+  return WithClient(
+      call,
+      [&](client::EtcdClient& client) {
+        const Status ended = Follow(call, *watch, client, {});
+        if (ended.code() == StatusCode::kUnauthenticated) return RefuseAnswer(ended);
+        return Refuse(kExitInterrupted, "watch is canceled by the server");
+      },
+      kForever);
+}
+
+}  // namespace quorate::cli::etcdctl

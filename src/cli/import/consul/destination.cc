@@ -1,0 +1,129 @@
+#include "cli/import/consul/destination.h"
+
+#include <utility>
+
+namespace quorate::cli::consul {
+namespace {
+
+namespace state = coord::consul;
+using state::RecordKind;
+using state::Verb;
+
+constexpr char kImportRoute[] = "quorate/import";
+constexpr char kMembersService[] = "consul";
+constexpr std::size_t kImportBytesAtOnce = 512 << 10;
+constexpr std::uint64_t kReadBackNs = 120 * kNsPerSecond;
+
+// The keys of those in `held` that have the same `field` as one in `wanted`.
+template <class Record>
+void AddTwins(const Rows& held, const Rows& wanted, std::string Record::*field, std::set<RowKey>* twins) {
+  std::set<std::string> taken;
+  for (const Record& record : RecordsIn<Record>(wanted)) taken.insert(record.*field);
+  for (const Record& record : RecordsIn<Record>(held)) {
+    if (taken.contains(record.*field)) twins->insert(RowKeyOf(record));
+  }
+}
+
+}  // namespace
+
+Status Destination::Read() {
+  Question question = servers_.Get(kImportRoute);
+  question.timeout_ns = kReadBackNs;
+  Result<std::string> body = BodyOf(servers_.Await(std::move(question)));
+  RETURN_IF_ERROR(body.status());
+  const std::optional<state::Operations> operations = state::OperationsOf({*std::move(body)});
+  if (!operations) return Status::InvalidArgument("its answer is not one of this version of Quorate");
+  held_.clear();
+  for (const state::Operation& operation : *operations) {
+#define QUORATE_HOLD(Record) \
+  if (const auto record = state::Unpack<state::Record>(operation.record)) AddRow(*record, &held_);
+    QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_HOLD)
+#undef QUORATE_HOLD
+  }
+  for (const state::Service& service : RecordsIn<state::Service>(held_)) {
+    if (service.id == kMembersService) members_.insert(state::Lower(service.node));
+  }
+  known_ = true;
+  return Status::Ok();
+}
+
+bool Destination::IsOwn(const RowKey& key) const {
+  if (key.first == RecordKind::kNode) return members_.contains(key.second);
+  for (const std::string& member : members_) {
+    if (key.first == RecordKind::kService && key.second == state::OnNode(member, kMembersService)) return true;
+    if (key.first == RecordKind::kCheck && key.second == state::OnNode(member, state::kSerfHealth)) return true;
+  }
+  return false;
+}
+
+std::size_t Destination::Claim() {
+  const std::set kinds{RecordKind::kEntry,   RecordKind::kSession, RecordKind::kNode,
+                       RecordKind::kService, RecordKind::kCheck,   RecordKind::kPreparedQuery};
+  for (const auto& [key, record] : held_) {
+    if (kinds.contains(key.first) && !IsOwn(key)) imported_.insert(key);
+  }
+  return imported_.size();
+}
+
+state::Operations Destination::Differences(const Rows& wanted) const {
+  state::Operations operations;
+  for (const auto& [key, record] : wanted) {
+    const auto held = held_.find(key);
+    if ((held == held_.end() || held->second.bytes != record.bytes) && !IsOwn(key))
+      operations.push_back({Verb::kImport, record});
+  }
+  for (const auto& [key, record] : held_) {
+    if (!wanted.contains(key) && imported_.contains(key) && !IsOwn(key)) operations.push_back({Verb::kForget, record});
+  }
+  return operations;
+}
+
+Status Destination::Write(const Rows& wanted, state::Index index) {
+  if (!known_) RETURN_IF_ERROR(Read());
+  for (const auto& row : wanted) imported_.insert(row.first);
+  AddTwins(held_, wanted, &state::Token::secret, &imported_);
+  AddTwins(held_, wanted, &state::Policy::name, &imported_);
+  AddTwins(held_, wanted, &state::Role::name, &imported_);
+  state::Operations operations = Differences(wanted);
+  operations.push_back(Op(Verb::kLift, state::Mark{"", index}));
+  known_ = false;
+  RETURN_IF_ERROR(Send(operations));
+  std::erase_if(held_, [this](const auto& row) { return imported_.contains(row.first); });
+  std::erase_if(imported_, [&wanted](const RowKey& key) { return !wanted.contains(key); });
+  held_.insert(wanted.begin(), wanted.end());
+  known_ = true;
+  return Status::Ok();
+}
+
+Status Destination::Verify(const Rows& wanted) {
+  RETURN_IF_ERROR(Read());
+  state::Operations left = Differences(wanted);
+  std::erase_if(left, [](const state::Operation& operation) { return operation.record.kind == RecordKind::kCheck; });
+  if (left.empty()) return Status::Ok();
+  return Status::FailedPrecondition(std::to_string(left.size()) +
+                                    " records are not as they were sent: has it clients already?");
+}
+
+Status Destination::RenewTtls() {
+  state::Operations renewals;
+  for (const state::Session& session : RecordsIn<state::Session>(held_)) {
+    if (session.ttl_ns != 0) renewals.push_back(Op(Verb::kRenew, state::Session{session.id}));
+  }
+  for (const state::Check& check : RecordsIn<state::Check>(held_)) {
+    if (check.definition.ttl_ns != 0) renewals.push_back(Op(Verb::kRenew, state::Check{check.node, check.id}));
+  }
+  return Send(renewals);
+}
+
+Status Destination::Send(const state::Operations& operations) {
+  for (auto next = operations.begin(); next != operations.end();) {
+    state::Operations batch;
+    for (std::size_t bytes = 0; next != operations.end() && bytes < kImportBytesAtOnce; ++next) {
+      bytes += batch.emplace_back(*next).record.bytes.size();
+    }
+    RETURN_IF_ERROR(BodyOf(servers_.Await(servers_.Put(kImportRoute, CommandOf(batch).operations))).status());
+  }
+  return Status::Ok();
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,152 @@
+#include "cli/import/consul/source.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "frontend/consul/parse.h"
+#include "frontend/consul/texts.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+namespace api = frontend::consul;
+using api::RecordKind;
+
+constexpr std::uint64_t kListNs = 120 * kNsPerSecond;
+
+// The old servers' own service is not taken, nor the proxies and gateways of a mesh.
+void AddServicesAndChecks(api::Value node, Rows* rows) {
+  for (const api::Value& json : node["Services"].Items()) {
+    api::Service service = api::ParseService(json);
+    service.node = node["Node"].Text();
+    if (service.id != "consul" && json["Kind"].Text().empty()) AddRow(service, rows);
+  }
+  for (const api::Value& json : node["Checks"].Items()) {
+    const api::Check check = api::ParseCheck(json);
+    if (check.service_id.empty() || rows->contains(RowKeyOf(api::Service{check.node, check.service_id})))
+      AddRow(check, rows);
+  }
+}
+
+void AddParsed(RecordKind kind, api::Value json, Rows* rows) {
+  if (kind == RecordKind::kEntry) AddRow(api::ParseEntry(json), rows);
+  if (kind == RecordKind::kSession) AddRow(api::ParseSession(json), rows);
+  if (kind == RecordKind::kNode) AddRow(api::ParseNode(json), rows);
+  if (kind == RecordKind::kService) AddServicesAndChecks(json, rows);
+  if (kind == RecordKind::kPreparedQuery) AddRow(api::ParseQuery(json), rows);
+  if (kind == RecordKind::kPolicy) AddRow(api::ParsePolicy(json), rows);
+  if (kind == RecordKind::kRole) AddRow(api::ParseRole(json), rows);
+  if (kind == RecordKind::kToken) AddRow(api::ParseToken(json), rows);
+}
+
+api::Index IndexOfAclRecord(const api::Packed& packed) {
+  const auto token = api::Unpack<api::Token>(packed);
+  return token ? token->modify_index : api::Unpack<api::Policy>(packed)->modify_index;
+}
+
+}  // namespace
+
+Source::Source(Servers& servers, bool with_acls)
+    : servers_(servers),
+      lists_{{"keys", "kv/?recurse&", RecordKind::kEntry},
+             {"sessions", "session/list?", RecordKind::kSession},
+             {"nodes", "catalog/nodes?", RecordKind::kNode},
+             {"services", "internal/ui/nodes?", RecordKind::kService},  // the only list that has them all
+             {"prepared queries", "query?", RecordKind::kPreparedQuery}} {
+  if (!with_acls) return;
+  lists_.push_back({"policies", "acl/policies?", RecordKind::kPolicy});
+  lists_.push_back({"roles", "acl/roles?", RecordKind::kRole});
+  lists_.push_back({"tokens", "acl/tokens?", RecordKind::kToken});
+}
+
+Question Source::QuestionFor(const List& list, const std::string& parameters) const {
+  Question question = servers_.Get(list.path + parameters);
+  question.timeout_ns = kListNs;
+  return question;
+}
+
+Result<bool> Source::Follow() {
+  Status failure;
+  bool changed = false;
+  for (List& list : lists_) {
+    if (list.news) {
+      const Result<bool> taken = Take(list, *std::exchange(list.news, std::nullopt), "stale");
+      if (!taken.ok()) failure = taken.status();
+      changed = changed || (taken.ok() && *taken);
+      list.watch = 0;
+    }
+    if (list.watch != 0) continue;
+    list.watch = servers_.Ask(QuestionFor(list, "stale&wait=60s&index=" + std::to_string(list.index)),
+                              [&list](Result<net::HttpReply> reply) { list.news = std::move(reply); });
+  }
+  if (!changed) RETURN_IF_ERROR(failure);
+  return changed;
+}
+
+Result<std::string> Source::ReadAll() {
+  const Result<std::string> leader = BodyOf(servers_.Await(servers_.Get("status/leader")));
+  RETURN_IF_ERROR(leader.status());
+  leaderless_ = Trim(*leader) == "\"\"";
+  const std::string consistency = leaderless_ ? "stale" : "consistent";
+  std::string written;
+  for (List& list : lists_) {
+    servers_.Cancel(std::exchange(list.watch, 0));
+    list.news.reset();
+    const Result<bool> changed = Take(list, servers_.Await(QuestionFor(list, consistency)), consistency);
+    RETURN_IF_ERROR(changed.status());
+    if (*changed && list.kind != RecordKind::kService) written = list.name;  // checks change by themselves
+  }
+  return written;
+}
+
+Result<bool> Source::Take(List& list, Result<net::HttpReply> reply, const std::string& consistency) {
+  RETURN_IF_ERROR(reply.status());
+  const std::string about = std::string("the list of ") + list.name + ": ";
+  const std::string* header = net::FindHeader(reply->headers, "x-consul-index");
+  const api::Index index = header == nullptr ? 0 : std::strtoull(header->c_str(), nullptr, 10);
+  const Result<std::string> body = reply->status == 404 && index != 0 ? std::string("[]") : BodyOf(std::move(reply));
+  if (!body.ok()) return Status(body.status().code(), about + body.status().message());
+  if (index < list.index && consistency == "stale") return Status::Unavailable(about + "this server is behind another");
+  api::Input input(*body);
+  Rows rows;
+  for (const api::Value& item : input.root().Items()) {
+    if (list.kind == RecordKind::kPolicy || list.kind == RecordKind::kToken) {
+      RETURN_IF_ERROR(AddDetailed(list, item, consistency, &rows));
+    } else {
+      AddParsed(list.kind, item, &rows);
+    }
+  }
+  RETURN_IF_ERROR(input.status(about.c_str()));
+  list.rows = std::move(rows);
+  return std::exchange(list.index, index) != index;
+}
+
+// Their lists have neither rules nor secrets.
+Status Source::AddDetailed(const List& list, api::Value stub, const std::string& consistency, Rows* rows) {
+  const bool token = list.kind == RecordKind::kToken;
+  const std::string id = stub[token ? "AccessorID" : "ID"].Text();
+  const auto known = list.rows.find({list.kind, api::Lower(id)});
+  if (known != list.rows.end() && IndexOfAclRecord(known->second) == stub["ModifyIndex"].Unsigned()) {
+    rows->insert(*known);
+    return Status::Ok();
+  }
+  const std::string path = (token ? "acl/token/" : "acl/policy/") + api::EscapeUrl(id);
+  const Result<std::string> body = BodyOf(servers_.Await(servers_.Get(path + "?" + consistency)));
+  if (!body.ok()) return Status::Unavailable(path + ": " + body.status().message());
+  api::Input input(*body);
+  AddParsed(list.kind, input.root(), rows);
+  return input.status((path + ": ").c_str());
+}
+
+Rows Source::rows() const {
+  Rows all;
+  for (const List& list : lists_) all.insert(list.rows.begin(), list.rows.end());
+  return all;
+}
+
+api::Index Source::index() const {
+  return std::ranges::max_element(lists_, {}, &List::index)->index;
+}
+
+}  // namespace quorate::cli::consul

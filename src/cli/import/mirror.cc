@@ -1,0 +1,164 @@
+#include "cli/import/mirror.h"
+
+#include <CLI/CLI.hpp>
+#include <chrono>
+#include <cstdio>
+#include <memory>
+#include <string>
+
+#include "base/prefix.h"
+#include "cli/common/connection.h"
+#include "cli/import/commands.h"
+#include "cli/import/pages.h"
+
+namespace quorate::cli {
+namespace {
+
+using std::chrono::steady_clock;
+
+constexpr std::chrono::seconds kBetweenTotals{30};
+
+class Mirror {
+ public:
+  Mirror(const MirrorArguments& arguments, client::EtcdClient& from, client::EtcdClient& to)
+      : from_(from), to_(to), prefix_(arguments.prefix), to_prefix_(arguments.to_prefix) {
+    if (to_prefix_.empty() && !arguments.to_the_root) to_prefix_ = prefix_;
+    const std::string everything("\0", 1);
+    range_ = prefix_.empty() ? KeyInterval{everything, everything} : KeyInterval{prefix_, PrefixEnd(prefix_)};
+    patience_.interrupted = [] { return false; };
+    patience_.waiting = [](const Status& why) {
+      std::fprintf(stderr, "quorate make-mirror: waiting for a server: %s\n", why.message().c_str());
+    };
+  }
+
+  // Every key as of one revision, which `next` is left behind.
+  Status CopyAll(std::int64_t* next) {
+    Pages pages(from_, patience_, range_, 0);
+    for (;;) {
+      const Result<std::optional<etcdserverpb::RangeResponse>> page = pages.Next();
+      if (!page.ok()) return page.status();
+      if (!*page) break;
+      for (const mvccpb::KeyValue& kv : (*page)->kvs()) {
+        Put(kv);
+        if (batch_.full()) RETURN_IF_ERROR(Write());
+      }
+      TellTotal();
+    }
+    *next = pages.revision() + 1;
+    return Write();
+  }
+
+  // Ends only with a failure: OUT_OF_RANGE when the source has compacted what was not yet followed.
+  Status Follow(std::int64_t next) {
+    auto heard = steady_clock::now();
+    for (;;) {
+      etcdserverpb::WatchCreateRequest create;
+      create.set_key(range_.begin);
+      create.set_range_end(range_.end);
+      create.set_start_revision(next);
+      Status written;
+      const auto apply = [&](const etcdserverpb::WatchResponse& response) {
+        heard = steady_clock::now();
+        written = Apply(response, &next);
+        return written.ok();
+      };
+      const Status ended = from_.Watch(create, apply, [this] { return TellTotal(), false; });
+      RETURN_IF_ERROR(written);
+      if (!IsAway(ended) || steady_clock::now() - heard > patience_.seconds) return ended;
+    }
+  }
+
+ private:
+  // What changed in one revision is written in one transaction, so that who watches the mirror sees the same.
+  Status Apply(const etcdserverpb::WatchResponse& response, std::int64_t* next) {
+    for (const mvccpb::Event& event : response.events()) {
+      if (event.kv().mod_revision() >= *next) {
+        RETURN_IF_ERROR(Write());
+        *next = event.kv().mod_revision() + 1;
+      }
+      if (event.type() == mvccpb::Event::PUT) {
+        Put(event.kv());
+      } else {
+        batch_.Delete(Renamed(event.kv().key()));
+        ++total_;
+      }
+    }
+    return Write();
+  }
+
+  void Put(const mvccpb::KeyValue& kv) {
+    mvccpb::KeyValue copy;  // without its lease: nobody would renew it there
+    copy.set_key(Renamed(kv.key()));
+    copy.set_value(kv.value());
+    batch_.Put(copy);
+    ++total_;
+  }
+
+  std::string Renamed(const std::string& key) const { return to_prefix_ + key.substr(prefix_.size()); }
+
+  Status Write() {
+    return batch_.Write(to_, patience_, [](std::int64_t) { return Status::Ok(); });
+  }
+
+  void TellTotal() {
+    if (steady_clock::now() - told_ < kBetweenTotals) return;
+    told_ = steady_clock::now();
+    std::printf("%llu\n", static_cast<unsigned long long>(total_));
+    std::fflush(stdout);
+  }
+
+  client::EtcdClient& from_;
+  client::EtcdClient& to_;
+  const std::string prefix_;
+  std::string to_prefix_;
+  KeyInterval range_;
+  Patience patience_;
+  Batch batch_;
+  std::uint64_t total_ = 0;  // keys written and deleted
+  steady_clock::time_point told_ = steady_clock::now();
+};
+
+}  // namespace
+
+int RunMirror(const MirrorArguments& arguments) {
+  if (arguments.to_the_root && !arguments.to_prefix.empty()) {
+    return FailToRun("make-mirror", "--dest-prefix and --no-dest-prefix exclude each other");
+  }
+  const Result<std::unique_ptr<client::EtcdClient>> from = MakeClient(arguments.from);
+  if (!from.ok()) return FailToRun("make-mirror", from.status().message());
+  const Result<std::unique_ptr<client::EtcdClient>> to = MakeClient(arguments.to);
+  if (!to.ok()) return FailToRun("make-mirror", to.status().message());
+  Mirror mirror(arguments, **from, **to);
+  std::int64_t next = arguments.revision;
+  const Status copied = next > 0 ? Status::Ok() : mirror.CopyAll(&next);
+  return Fail("make-mirror", copied.ok() ? mirror.Follow(next) : copied);
+}
+
+void AddMirror(CLI::App& app, Action* action) {
+  auto arguments = std::make_shared<MirrorArguments>();
+  CLI::App* command =
+      app.add_subcommand("make-mirror", "Copy the keys to another cluster, and go on with each change.");
+  command->add_option("DESTINATION", arguments->to.endpoints, "members of the other cluster: host:port,...")
+      ->required();
+  command->add_option("--prefix", arguments->prefix, "only the keys that begin with it");
+  command->add_option("--dest-prefix", arguments->to_prefix, "what they begin with there instead");
+  command->add_flag("--no-dest-prefix", arguments->to_the_root, "without the prefix there");
+  command->add_option("--rev", arguments->revision, "only the changes from this revision on; 0 = all keys first")
+      ->check(CLI::Range(std::int64_t{0}, std::int64_t{INT64_MAX}));
+  AddConnectionOptions(*command, &arguments->from);
+  AddSpaceOption(*command, "dest-", &arguments->to);
+  AddSecurityOptions(*command, "dest-", &arguments->to);
+  command->footer(
+      "It runs until Ctrl-C, and prints every half minute how many keys were written. Leases are not copied: keys stay "
+      "there\n"
+      "until they are deleted here. `quorate import etcd` copies leases, too, and compares both sides in the end.\n"
+      "Examples:\n"
+      "  quorate make-mirror --prefix /config/ 10.0.1.1:2379\n"
+      "  quorate make-mirror --prefix /config/ --dest-prefix /paris/config/ 10.0.1.1:2379");
+  command->callback([arguments, action] {
+    arguments->to.timeout_seconds = arguments->from.timeout_seconds;
+    *action = [arguments] { return RunMirror(*arguments); };
+  });
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,60 @@
+// Copy: the tree that an import builds in the cluster. It remembers a digest of each znode, and sends what differs.
+//
+// Used by the import. Thread rule: one thread. Invariants:
+//  1. A step has the same effect when it is executed twice, so one whose outcome is unknown is sent again. For that,
+//     callers name no path twice between two Flushes, and no parent after its child.
+//  2. The first failure stays, and nothing is sent after it.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cli/import/zookeeper/image.h"
+#include "client/etcd_client.h"
+#include "quorate/znodes.pb.h"
+
+namespace quorate::cli::zookeeper {
+
+class Copy {
+ public:
+  // `patience`: how long the cluster may be away.
+  Copy(client::EtcdClient& cluster, std::chrono::duration<double> patience);
+
+  bool Put(const coord::ImportedZnode& node);  // false: it has no parent here
+  void Erase(const std::string& path);         // with all below it
+  std::vector<std::string> ChildrenOf(std::string_view path) const;
+  Status Flush();
+  Status Check();  // that the cluster holds exactly what was put
+  // Makes it equal to `image`, checks that, and ends the import.
+  Status Finish(const Image& image, Revision zxid);
+
+  const Status& status() const { return status_; }
+  std::uint64_t size() const { return held_.size(); }
+  std::uint64_t changes() const { return changes_; }
+
+ private:
+  struct Held {
+    std::uint64_t digest = 0;
+    bool ephemeral = false;
+  };
+
+  void MakeRoom(std::size_t bytes);
+  Status Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* answer);
+  Status Insist(const std::function<Status()>& call) const;
+  Status End(const Image& image, Revision zxid);
+
+  client::EtcdClient& cluster_;
+  const std::chrono::duration<double> patience_;
+  std::map<std::string, Held, std::less<>> held_;  // once step_ is executed
+  v1::ImportZnodesRequest step_;
+  std::size_t step_bytes_ = 0;
+  std::uint64_t changes_ = 0;
+  Status status_;
+};
+
+}  // namespace quorate::cli::zookeeper

@@ -1,0 +1,53 @@
+// Follower: keeps a Copy close to a live ensemble, as a client of it: it watches all, walks the tree, and reads again
+// what changes. That only shortens the switch. What no client is shown (sessions, containers, TTLs, a new ACL, what it
+// may not read) comes from the files then.
+//
+// Used by the import. Thread rule: one thread.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "cli/common/zookeeper/client.h"
+#include "cli/import/zookeeper/copy.h"
+
+namespace quorate::cli::zookeeper {
+
+class Follower {
+ public:
+  Follower(Ensemble source, Copy& copy) : source_(std::move(source)), copy_(copy) {}
+
+  Status Connect();
+  // Does a little. A failure is the source's; the next call connects again and walks anew.
+  Status Advance();
+
+  bool walked() const { return client_ != nullptr && unlisted_ == 0; }
+  bool watches() const { return watches_; }  // not before 3.6
+  std::size_t unreadable() const { return unreadable_.size(); }
+  const std::string& config() const { return config_; }
+  Revision seen() const { return seen_; }
+
+ private:
+  using Round = std::map<std::string, bool>;  // paths to read; true: and to list
+
+  void Note(const std::string& path, bool list);
+  Status BeginRound();
+  Status ReadSome();
+  Status TakeZnode(const std::string& path);
+  Status TakeChildren(const std::string& path);
+
+  const Ensemble source_;
+  Copy& copy_;
+  std::unique_ptr<Client> client_;
+  Round round_, next_;  // two, so that busy znodes keep no others waiting
+  std::size_t unlisted_ = 0;
+  bool watches_ = true;
+  std::set<std::string> unreadable_;
+  std::string config_;
+  Revision seen_ = 0;
+};
+
+}  // namespace quorate::cli::zookeeper

@@ -1,0 +1,114 @@
+#include "cli/import/zookeeper/formats.h"
+
+#include <snappy.h>
+#include <zlib.h>
+
+#include <cerrno>
+#include <cstring>
+#include <optional>
+
+namespace quorate::cli::zookeeper {
+namespace {
+
+using frontend::zookeeper::JuteReader;
+
+constexpr std::size_t kFileHeaderBytes = 16;  // these, and an id that nobody uses
+constexpr std::string_view kSnapshotMagic("ZKSN\0\0\0\2", 8);
+constexpr std::string_view kLogMagic("ZKLG\0\0\0\2", 8);
+constexpr std::string_view kSnappyMagic("\x82SNAPPY\0", 8);  // snappy-java's stream, with a header as long
+constexpr char kEndOfRecord = 'B';
+
+std::int64_t Adler32(std::string_view bytes) {
+  return static_cast<std::int64_t>(::adler32_z(1, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size()));
+}
+
+std::string_view BehindHeader(std::string_view file) {
+  return file.substr(std::min(file.size(), kFileHeaderBytes));
+}
+
+// As far as it is whole.
+std::string Unsnapped(std::string_view file) {
+  std::string all, plain;
+  for (JuteReader in(BehindHeader(file)); !in.rest().empty(); all += plain) {
+    const std::string_view block = in.Text();
+    if (!snappy::IsValidCompressedBuffer(block.data(), block.size())) break;  // before its length is believed
+    snappy::Uncompress(block.data(), block.size(), &plain);
+  }
+  return all;
+}
+
+struct LogRecord {
+  std::int64_t checksum = 0;
+  std::string_view bytes;
+  bool intact() const { return checksum == Adler32(bytes); }
+};
+
+std::optional<LogRecord> TakeRecord(std::string_view* rest) {
+  JuteReader in(*rest);
+  const LogRecord record{in.Long(), in.Text()};
+  if (record.bytes.empty() || in.Byte() != kEndOfRecord) return std::nullopt;
+  *rest = in.rest();
+  return record;
+}
+
+// Tells damage in the middle from the end, behind which are zeros or a part of one record.
+bool HoldsRecord(std::string_view rest) {
+  for (std::size_t at = rest.find(kEndOfRecord); at != std::string_view::npos; at = rest.find(kEndOfRecord, at + 1)) {
+    std::string_view behind = rest.substr(at + 1);
+    if (const auto record = TakeRecord(&behind); record && record->intact()) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+// zlib reads what is not gzip as it is.
+Result<std::string> ReadWholeFile(const std::filesystem::path& file) {
+  gzFile in = ::gzopen(file.c_str(), "rbe");
+  if (in == nullptr) return Status::NotFound(file.string() + ": " + std::strerror(errno));
+  std::string bytes;
+  std::error_code unknown;
+  if (const auto size = std::filesystem::file_size(file, unknown); !unknown) bytes.reserve(size);
+  char buffer[65536];
+  int got = 0;
+  while ((got = ::gzread(in, buffer, sizeof buffer)) > 0) bytes.append(buffer, static_cast<std::size_t>(got));
+  const Status status = got == 0 ? Status::Ok() : Status::DataLoss(::gzerror(in, &got));
+  ::gzclose_r(in);
+  RETURN_IF_ERROR(status);
+  return bytes;
+}
+
+Result<Image> ReadSnapshotFile(const std::filesystem::path& file) {
+  Result<std::string> read = ReadWholeFile(file);
+  RETURN_IF_ERROR(read.status());
+  if (read->starts_with(kSnappyMagic)) *read = Unsnapped(*read);
+  const std::string_view bytes = *read;
+  if (!bytes.starts_with(kSnapshotMagic)) return Status::DataLoss(file.string() + " is no snapshot of ZooKeeper");
+  JuteReader in(BehindHeader(bytes));
+  Image image;
+  image.ReadSnapshot(in);
+  const std::int64_t checksum = Adler32(bytes.substr(0, bytes.size() - in.rest().size()));
+  if (in.Long() != checksum || !in.ok()) return Status::DataLoss(file.string() + " is unfinished or damaged");
+  return image;
+}
+
+Status ReadLogFile(const std::filesystem::path& file, const std::function<Status(const LoggedTxn&)>& visit) {
+  const Result<std::string> bytes = ReadWholeFile(file);
+  RETURN_IF_ERROR(bytes.status());
+  if (!bytes->starts_with(kLogMagic) && bytes->find_first_not_of('\0', kFileHeaderBytes) != std::string::npos) {
+    return Status::DataLoss(file.string() + " is no log of ZooKeeper");
+  }
+  for (std::string_view rest = BehindHeader(*bytes);;) {
+    const std::size_t offset = bytes->size() - rest.size();
+    const std::optional<LogRecord> record = TakeRecord(&rest);
+    if (!record && !HoldsRecord(rest)) return Status::Ok();
+    JuteReader in(record && record->intact() ? record->bytes : "");
+    const std::int64_t session = in.Long();
+    in.Int();  // the client's xid
+    const LoggedTxn txn{session, in.Long(), in.Long(), static_cast<frontend::zookeeper::Op>(in.Int()), in.rest()};
+    if (!in.ok()) return Status::DataLoss(file.string() + " is damaged at byte " + std::to_string(offset));
+    RETURN_IF_ERROR(visit(txn));
+  }
+}
+
+}  // namespace quorate::cli::zookeeper

@@ -1,0 +1,236 @@
+#include "cli/import/zookeeper/image.h"
+
+#include <algorithm>
+#include <limits>
+
+#include "coord/session/sessions.h"
+
+namespace quorate::cli::zookeeper {
+namespace {
+
+using coord::ImportedZnode;
+using coord::Lifetime;
+using frontend::zookeeper::JuteReader;
+using frontend::zookeeper::Op;
+
+// A snapshot writes its ACLs first. A znode may then get one that is not among them, and the log tells which.
+coord::Acl UnknownAcl() {
+  return {coord::AclEntry{}};
+}
+
+// In a snapshot the owner also tells containers and TTLs.
+void SetOwner(std::int64_t owner, ImportedZnode* node) {
+  constexpr std::uint64_t kTtlMark = std::uint64_t{0xff} << 56;
+  constexpr std::uint64_t kTtlBits = (std::uint64_t{1} << 40) - 1;
+  const auto bits = static_cast<std::uint64_t>(owner);
+  if (owner == std::numeric_limits<std::int64_t>::min()) {
+    node->lifetime = Lifetime::kContainer;
+  } else if ((bits & ~kTtlBits) == kTtlMark) {
+    node->lifetime = Lifetime::kTtl;
+    node->ttl_ms = bits & kTtlBits;
+  } else if (owner != 0) {
+    node->lifetime = Lifetime::kEphemeral;
+    node->stat.ephemeral_owner = owner;
+  }
+}
+
+// ZooKeeper stores none: they are the first bytes of a java.util.Random, seeded with the id and a constant.
+std::string PasswordOf(std::uint64_t session) {
+  constexpr std::uint64_t kSecret = 0xb3415c00, kMultiplier = 0x5deece66d, kAddend = 11;
+  Writer password;
+  for (std::uint64_t state = session ^ kSecret ^ kMultiplier; password.size() < frontend::zookeeper::kPasswordBytes;) {
+    state = state * kMultiplier + kAddend;
+    password.Put32(static_cast<std::uint32_t>(state >> 16));
+  }
+  return std::move(password).Take();
+}
+
+}  // namespace
+
+void ReadData(JuteReader& in, ImportedZnode* node) {
+  const std::optional<std::string_view> data = in.Buffer();
+  node->data = data.value_or("");
+  node->null_data = !data;
+}
+
+coord::Acl ReadAcl(JuteReader& in) {
+  coord::Acl acl = in.Acl();
+  if (acl.size() == 1 && acl.front() == coord::AclEntry{coord::AclEntry::kAll, {"world", "anyone"}}) return {};
+  return acl;
+}
+
+void Image::ReadSnapshot(JuteReader& in) {
+  for (std::int32_t left = in.Int(); left > 0 && in.ok(); --left) {
+    const std::int64_t session = in.Long();
+    timeouts_[session] = in.Int();
+  }
+  std::map<std::int64_t, coord::Acl> acls{{-1, {}}};
+  for (std::int32_t left = in.Int(); left > 0 && in.ok(); --left) {
+    const std::int64_t number = in.Long();
+    acls[number] = ReadAcl(in);
+  }
+  for (std::string_view path = in.Text(); path != "/" && in.ok(); path = in.Text()) {
+    ImportedZnode node;
+    node.path = path.empty() ? "/" : path;
+    ReadData(in, &node);
+    const auto acl = acls.find(in.Long());
+    node.acl = acl == acls.end() ? UnknownAcl() : acl->second;
+    node.stat = {in.Long(), in.Long(), in.Long(), in.Long(), in.Int(), in.Int(), in.Int()};
+    SetOwner(in.Long(), &node);
+    node.stat.pzxid = in.Long();
+    Add(std::move(node));
+  }
+}
+
+void Image::Add(ImportedZnode node) {
+  if (node.lifetime == Lifetime::kEphemeral) created_[node.stat.ephemeral_owner].insert(node.path);
+  ImportedZnode& place = znodes_[node.path];
+  place = std::move(node);
+}
+
+ImportedZnode* Image::Find(std::string_view path) {
+  const auto found = znodes_.find(path);
+  return found == znodes_.end() ? nullptr : &found->second;
+}
+
+bool Image::Apply(const LoggedTxn& txn) {
+  JuteReader in(txn.body);
+  switch (txn.op) {
+    case Op::kCreate:
+    case Op::kCreate2:
+    case Op::kCreateContainer:
+    case Op::kCreateTtl:
+      Create(txn, in);
+      break;
+    case Op::kDelete:
+    case Op::kDeleteContainer:
+      Delete(in.Text(), txn.zxid);
+      break;
+    case Op::kSetData:
+    case Op::kReconfig:
+    case Op::kSetAcl:
+      Change(txn, in);
+      break;
+    case Op::kCreateSession:
+      timeouts_[txn.session] = in.Int();
+      break;
+    case Op::kCloseSession:
+      CloseSession(txn);
+      break;
+    case Op::kMulti:
+      return ApplyMulti(txn);
+    default:
+      return txn.op == Op::kCheck || txn.op == Op::kError;
+  }
+  return in.ok();
+}
+
+void Image::Create(const LoggedTxn& txn, JuteReader& in) {
+  ImportedZnode node;
+  node.path = in.Text();
+  ReadData(in, &node);
+  node.acl = ReadAcl(in);
+  node.stat = {.czxid = txn.zxid, .mzxid = txn.zxid, .ctime = txn.time, .mtime = txn.time, .pzxid = txn.zxid};
+  if (txn.op == Op::kCreateContainer || txn.op == Op::kCreateTtl) {
+    node.lifetime = txn.op == Op::kCreateTtl ? Lifetime::kTtl : Lifetime::kContainer;
+  } else if (in.Bool()) {
+    node.lifetime = Lifetime::kEphemeral;
+    node.stat.ephemeral_owner = txn.session;
+  }
+  const std::int32_t created = in.Int();
+  if (txn.op == Op::kCreateTtl) node.ttl_ms = static_cast<std::uint64_t>(in.Long());
+  if (!node.path.starts_with('/')) return in.Fail();
+  Delete(node.path, txn.zxid);
+  ImportedZnode* const parent = Find(coord::ParentOf(node.path));
+  if (parent == nullptr) return;  // it was gone when the snapshot came by
+  parent->stat.cversion = std::max(parent->stat.cversion, created);
+  Add(std::move(node));
+}
+
+void Image::Delete(std::string_view path, Revision zxid) {
+  if (!path.starts_with('/')) return;
+  if (ImportedZnode* const parent = Find(coord::ParentOf(path))) {
+    parent->stat.pzxid = std::max(parent->stat.pzxid, zxid);
+  }
+  if (znodes_.erase(std::string(path)) == 0) return;
+  const auto [first, last] = Below(znodes_, path);
+  znodes_.erase(first, last);
+}
+
+void Image::Change(const LoggedTxn& txn, JuteReader& in) {
+  ImportedZnode* const node = Find(in.Text());
+  if (node == nullptr) return;
+  if (txn.op == Op::kSetAcl) {
+    node->acl = ReadAcl(in);
+    node->stat.aversion = in.Int();
+    return;
+  }
+  ReadData(in, node);
+  node->stat.version = in.Int();
+  node->stat.mzxid = txn.zxid;
+  node->stat.mtime = txn.time;
+}
+
+void Image::CloseSession(const LoggedTxn& txn) {
+  JuteReader in(txn.body);
+  const std::vector<std::string_view> listed = in.Texts();  // since 3.6
+  if (in.ok()) {
+    for (const std::string_view path : listed) Delete(path, txn.zxid);
+  }
+  for (const std::string& path : created_[txn.session]) {
+    const ImportedZnode* const node = Find(path);
+    if (node != nullptr && node->stat.ephemeral_owner == txn.session) Delete(path, txn.zxid);
+  }
+  created_.erase(txn.session);
+  timeouts_.erase(txn.session);
+}
+
+// One that failed is logged too, with the operations before the error.
+bool Image::ApplyMulti(const LoggedTxn& txn) {
+  JuteReader in(txn.body);
+  std::vector<LoggedTxn> parts;
+  for (std::int32_t left = in.Int(); left > 0 && in.ok(); --left) {
+    parts.push_back({txn.session, txn.zxid, txn.time, static_cast<Op>(in.Int()), in.Text()});
+    if (parts.back().op == Op::kError) return true;
+  }
+  return in.ok() &&
+         std::ranges::all_of(parts, [this](const LoggedTxn& part) { return part.op != Op::kMulti && Apply(part); });
+}
+
+Status Image::Settle() {
+  const coord::Acl unknown = UnknownAcl();
+  for (auto& [path, node] : znodes_) {
+    if (!coord::IsValidPath(path)) return Status::DataLoss("no znode may have the path " + path);
+    if (node.acl == unknown) return Status::DataLoss("neither snapshot nor log has the ACL of " + path);
+    // What a quota has counted is in no transaction.
+    if (path.starts_with("/zookeeper/quota/") && coord::LastPartOf(path) == "zookeeper_stats") {
+      node.data = UseOf(coord::ParentOf(path).substr(coord::kQuotaZnode.size()));
+      node.null_data = false;
+    }
+  }
+  return Status::Ok();
+}
+
+std::string Image::UseOf(std::string_view path) {
+  std::size_t count = 0, bytes = 0;
+  if (const ImportedZnode* const top = Find(path)) {
+    count = 1;
+    bytes = top->data.size();
+    for (auto [at, last] = Below(znodes_, path); at != last; ++at, ++count) bytes += at->second.data.size();
+  }
+  return "count=" + std::to_string(count) + ",bytes=" + std::to_string(bytes);
+}
+
+std::vector<coord::OpenZnodeSession> Image::Sessions() const {
+  std::vector<coord::OpenZnodeSession> sessions;
+  sessions.reserve(timeouts_.size());
+  for (const auto& [session, timeout_ms] : timeouts_) {
+    const SessionId id(static_cast<std::uint64_t>(session));
+    const std::uint64_t ttl_ms = std::max(timeout_ms, 0);
+    sessions.push_back(
+        {id, std::clamp(ttl_ms, coord::kSessionTtlMinMs, coord::kSessionTtlMaxMs), PasswordOf(id.value)});
+  }
+  return sessions;
+}
+
+}  // namespace quorate::cli::zookeeper

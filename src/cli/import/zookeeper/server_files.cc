@@ -1,0 +1,138 @@
+#include "cli/import/zookeeper/server_files.h"
+
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <sstream>
+
+#include "cli/common/json.h"
+#include "cli/import/zookeeper/formats.h"
+
+namespace quorate::cli::zookeeper {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kVersionFolder = "version-2";
+// File systems that refuse a lease for reasons of their own.
+constexpr std::int64_t kLeasedByServer[] = {NFS_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC};
+
+// Those named `prefix`, a zxid, and perhaps how they are compressed.
+Status ListByZxid(const fs::path& folder, std::string_view prefix, ServerFiles::ByZxid* files) {
+  std::error_code error;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename();
+    if (!name.starts_with(prefix)) continue;
+    Revision zxid = -1;
+    const std::string_view rest = std::from_chars(name.data() + prefix.size(), name.data() + name.size(), zxid, 16).ptr;
+    if (zxid >= 0 && (rest.empty() || rest == ".gz" || rest == ".snappy")) files->emplace(zxid, at->path());
+  }
+  return error ? Status::NotFound(folder.string() + ": " + error.message()) : Status::Ok();
+}
+
+Status ReadNumberFile(const fs::path& file, std::int64_t* number) {
+  const Result<std::string> text = ReadWholeFile(file);
+  RETURN_IF_ERROR(text.status());
+  std::istringstream in(*text);
+  return in >> *number && *number >= 0 ? Status::Ok() : Status::DataLoss(file.string() + " holds no number");
+}
+
+// The kernel gives no lease on such a file. It tells only the file's owner and root.
+bool IsOpenForWriting(const fs::path& file) {
+  const int descriptor = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
+  if (descriptor < 0) return false;
+  struct statfs system {};
+  const bool remote = ::fstatfs(descriptor, &system) == 0 && std::ranges::count(kLeasedByServer, system.f_type) > 0;
+  const bool written = !remote && ::fcntl(descriptor, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
+  ::close(descriptor);
+  return written;
+}
+
+Status FindLastZxid(ServerFiles* files) {
+  Revision logged = 0;
+  for (auto log = files->logs.rbegin(); log != files->logs.rend() && logged == 0; ++log) {
+    if (IsOpenForWriting(log->second)) {
+      return Status::FailedPrecondition(log->second.string() + " is still being written: stop its server");
+    }
+    RETURN_IF_ERROR(ReadLogFile(log->second, [&logged](const LoggedTxn& txn) {
+      logged = std::max(logged, txn.zxid);
+      return Status::Ok();
+    }));
+  }
+  files->last_zxid = std::max(logged, files->snapshots.rbegin()->first);
+  return Status::Ok();
+}
+
+// An epoch's counter 0 names no transaction.
+bool NothingBetween(Revision before, Revision zxid) {
+  return zxid - 1 == before || static_cast<std::uint32_t>(zxid) <= 1;
+}
+
+Status ReplayLogs(const ServerFiles& files, Revision applied, Image* image) {
+  const auto gap = [&] { return Status::DataLoss(files.name + ": no log has what followed " + ZxidText(applied)); };
+  auto log = files.logs.upper_bound(applied);
+  if (log != files.logs.begin()) --log;
+  for (; log != files.logs.end(); ++log) {
+    RETURN_IF_ERROR(ReadLogFile(log->second, [&](const LoggedTxn& txn) {
+      if (txn.zxid <= applied) return Status::Ok();
+      if (!NothingBetween(applied, txn.zxid)) return gap();
+      applied = txn.zxid;
+      if (image->Apply(txn)) return Status::Ok();
+      return Status::DataLoss(log->second.string() + ": transaction " + ZxidText(txn.zxid) + " of type " +
+                              std::to_string(static_cast<int>(txn.op)) + " cannot be read");
+    }));
+  }
+  return applied < files.last_zxid ? gap() : image->Settle();
+}
+
+}  // namespace
+
+std::string ZxidText(Revision zxid) {
+  return "0x" + Hex(static_cast<std::uint64_t>(zxid));
+}
+
+Result<ServerFiles> ServerFiles::Open(const std::string& directories) {
+  std::error_code error;
+  const std::size_t colon = fs::is_directory(directories, error) ? std::string::npos : directories.find(':');
+  const bool apart = colon != std::string::npos;
+  ServerFiles files;
+  files.name = directories.substr(0, colon);
+  const fs::path data = fs::path(files.name) / kVersionFolder;
+  RETURN_IF_ERROR(ListByZxid(data, "snapshot.", &files.snapshots));
+  RETURN_IF_ERROR(
+      ListByZxid(apart ? fs::path(directories.substr(colon + 1)) / kVersionFolder : data, "log.", &files.logs));
+  if (files.snapshots.empty()) return Status::NotFound(data.string() + " has no snapshot");
+  if (files.logs.empty() && !apart) {
+    return Status::NotFound(data.string() + " has no log: name the server's dataLogDir too, as DATADIR:DATALOGDIR");
+  }
+  files.standalone = !fs::exists(data / "currentEpoch", error);
+  if (!files.standalone) {
+    RETURN_IF_ERROR(ReadNumberFile(data / "currentEpoch", &files.current_epoch));
+    RETURN_IF_ERROR(ReadNumberFile(data / "acceptedEpoch", &files.accepted_epoch));
+    RETURN_IF_ERROR(ReadNumberFile(fs::path(files.name) / "myid", &files.id));
+  }
+  RETURN_IF_ERROR(FindLastZxid(&files));
+  return files;
+}
+
+// A server that is stopped while it writes a snapshot leaves it unfinished. The one before, and more log, do as well.
+Result<Image> ServerFiles::Load() const {
+  std::string passed_over;
+  for (auto snapshot = snapshots.rbegin(); snapshot != snapshots.rend(); ++snapshot) {
+    Result<Image> image = ReadSnapshotFile(snapshot->second);
+    if (image.ok()) {
+      const Status replayed = ReplayLogs(*this, snapshot->first, &*image);
+      if (replayed.ok()) return image;
+      return Status::DataLoss(passed_over + replayed.message());
+    }
+    passed_over += image.status().message() + "; ";
+  }
+  return Status::DataLoss(passed_over + "no snapshot is left");
+}
+
+}  // namespace quorate::cli::zookeeper
