@@ -52,8 +52,8 @@ class Bench {
 
 class Sink final : public WatchSink {
  public:
-  void OnEvents(WatchHandle, Revision, std::vector<WatchEvent> events) override { seen += events.size(); }
-  void OnCompacted(WatchHandle, Revision) override {}
+  void OnEvents(std::int64_t, Revision, std::vector<WatchEvent> events) override { seen += events.size(); }
+  void OnCompacted(std::int64_t, Revision) override {}
   bool CanTake() const override { return true; }
   std::size_t seen = 0;
 };

@@ -64,6 +64,8 @@ template <class... Cases>
 struct Overloaded : Cases... {
   using Cases::operator()...;
 };
+template <class... Cases>
+Overloaded(Cases...) -> Overloaded<Cases...>;  // clang-tidy 16 does not deduce this itself.
 
 template <class Tag>
 inline std::string Show(Id<Tag> id) {
