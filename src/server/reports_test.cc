@@ -18,6 +18,7 @@
 #include "host/member_testing.h"
 #include "monitor/report/metrics.h"
 #include "monitor/status/leader_report.h"
+#include "server/reactors/reactors.h"
 
 namespace quorate::server {
 namespace {
