@@ -247,7 +247,8 @@ TEST(ClientLibrary, AForkedChildIsToldToMakeAClientOfItsOwn) {
 TEST(ClientLibrary, AForkedChildDoesNotRepeatItsParentsTransactionIds) {
   const auto random_part_of_next_id = [] {
     Client client(DeadAddress());
-    const std::string id = Transaction::Begin(client, {})->id();
+    const Reply<Transaction> transaction = Transaction::Begin(client, {});
+    const std::string& id = transaction->id();
     return id.substr(id.find('-'));
   };
   random_part_of_next_id();  // Any generator is seeded before the fork.
