@@ -31,11 +31,11 @@ class Access;
 class Alarms;
 class FeatureLevel;
 class Sessions;
-struct Charter;
+struct DesiredConfig;
 
 class Admission {
  public:
-  Admission(GroupId group, const Charter& charter, const Access& access, const Alarms& alarms,
+  Admission(GroupId group, const DesiredConfig& charter, const Access& access, const Alarms& alarms,
             const FeatureLevel& level, Sessions& sessions, across::Participant& participant)
       : group_(group),
         charter_(charter),
@@ -72,7 +72,7 @@ class Admission {
   Status CheckHeld(const Envelope& envelope, const Plan& plan) const;
 
   const GroupId group_;
-  const Charter& charter_;
+  const DesiredConfig& charter_;
   const Access& access_;
   const Alarms& alarms_;
   const FeatureLevel& level_;

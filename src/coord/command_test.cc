@@ -70,7 +70,7 @@ std::vector<std::pair<CommandBody, std::string>> GoldenSpaceBodies() {
   return {{PutSpace{"r"}, "3c0172"},
           {EraseSpace{GroupId(2), 3}, "3d0203"},
           {PutPolicy{"r"}, "3e0172"},
-          {FollowFleet{"r"}, "3f0172"}};
+          {SetDesiredConfig{"r"}, "3f0172"}};
 }
 
 std::vector<std::pair<CommandBody, std::string>> GoldenTransactionBodies() {

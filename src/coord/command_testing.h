@@ -211,8 +211,8 @@ inline CommandBody SpaceBody() {
   space.version = *rc::gen::inRange(1, 3);
   space.name = Name();
   const std::vector<CommandBody> all{PutSpace{RowOf(space)}, EraseSpace{space.group, space.version},
-                                     PutPolicy{RowOf(FleetPolicy{space.version, 1, 1, {}, {}})},
-                                     FollowFleet{RowOf(Charter{space.version, {}})}};
+                                     PutPolicy{RowOf(PlacementPolicy{space.version, 1, 1, {}, {}})},
+                                     SetDesiredConfig{RowOf(DesiredConfig{space.version, {}})}};
   return all[*rc::gen::inRange(0, 4)];
 }
 inline consul::Operation ConsulOperation() {

@@ -46,7 +46,7 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       auth(tables),
       access(auth, sessions, fencing),
       participant(std::make_shared<across::Participant>(*this)),
-      admission(options.group, spaces.charter(), access, alarms, level, sessions, *participant),
+      admission(options.group, spaces.desired_config(), access, alarms, level, sessions, *participant),
       kv(*timeline, sessions, fencing) {}
 
 Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store::Engine& engine) {

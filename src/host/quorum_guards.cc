@@ -13,10 +13,10 @@ namespace {
 
 // Copies end with their member's id, and only a majority of a space's can make new ones.
 Status SpacesOutlive(ReplicaId leaving, const std::vector<coord::MemberInfo>& members, const coord::SpaceTable& table) {
-  const auto depend = [&](const std::vector<ReplicaId>& copies) {
+  const auto depend = [&](const std::vector<ReplicaId>& replicas) {
     const auto left =
-        std::ranges::count_if(members, [&](const auto& m) { return m.id != leaving && coord::CopyOn(m.id, copies); });
-    return coord::CopyOn(leaving, copies) && 2 * left <= std::ssize(copies);
+        std::ranges::count_if(members, [&](const auto& m) { return m.id != leaving && coord::ReplicaOnNode(m.id, replicas); });
+    return coord::ReplicaOnNode(leaving, replicas) && 2 * left <= std::ssize(replicas);
   };
   for (const auto& [group, space] : table.all()) {
     if (space.phase != coord::Space::Phase::kServing || (!depend(space.voters) && !depend(space.wanted))) continue;

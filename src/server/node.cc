@@ -133,7 +133,7 @@ class Node {
     stopping_ = true;
     serving_.EndDrivers();
     const std::uint64_t patience_ns = 2 * config_.election_ns;  // as long as an election may take
-    spaces_->fleet().copies().Stop(patience_ns, [this, patience_ns] {
+    spaces_->manager().replicas().Stop(patience_ns, [this, patience_ns] {
       host_->Stop(patience_ns, [this](const Status& status) {
         if (!status.ok()) LogWarn("the keyspace was not flushed: " + status.message());
         executor_.Stop();
@@ -378,14 +378,14 @@ class Node {
         host::GroupHost::Start(options, services.Whole(), around, std::move(opened_));
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
-    spaces_.emplace(spaces::FleetNode::Parts{config_, services, *store_, random_, *host_, edges_ > 0,
+    spaces_.emplace(spaces::SpaceNode::Parts{config_, services, *store_, random_, *host_, edges_ > 0,
                                              std::bind_front(&Node::RestartInQuarantine, this)},
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
     RETURN_IF_ERROR(serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
                                    [this] { return OutOfRoom(); }}));
-    spaces_->fleet().site().router.Start(serving_.listener());
+    spaces_->manager().site().router.Start(serving_.listener());
     return serving_.StartDrivers();
   }
 
@@ -413,7 +413,7 @@ class Node {
       const std::vector<ReplicaId> removed = machine().removed_members();
       if (std::find(removed.begin(), removed.end(), config_.self) != removed.end()) Leave();
     };
-    options.busy_notices = [this](ReplicaId peer) { return spaces_->fleet().site().router.BusyNoticesOf(peer); };
+    options.busy_notices = [this](ReplicaId peer) { return spaces_->manager().site().router.BusyNoticesOf(peer); };
     options.on_forgetful = [this](ReplicaId peer) { transport_->Condemn(peer); };
     options.on_failure = [this](const Status& why) {
       Fail(why.code() == StatusCode::kDataLoss ? keyspace_->MarkDamaged(why) : why);
@@ -427,7 +427,7 @@ class Node {
     around.linked = [this] { return Linked(); };
     around.knows_level = [this](ReplicaId member) { return LevelOf(member); };
     around.prepare_to_grow = [this] { return ListenToPeers(); };
-    around.let_leave = [this](ReplicaId member) { return spaces_->fleet().admin().LetLeave(member); };
+    around.let_leave = [this](ReplicaId member) { return spaces_->manager().admin().LetLeave(member); };
     around.troubles = [this] {
       std::vector<std::string> all = set_back_->Troubles();
       std::ranges::move(serving_.Troubles(), std::back_inserter(all));
@@ -436,7 +436,7 @@ class Node {
     around.on_applied = [this] {
       serving_.reactors().Publish();
       peer_table_->OnApplied();
-      spaces_->fleet().OnApplied();
+      spaces_->manager().OnApplied();
     };
     around.on_present = around.on_applied;
     around.chores = [this] { DoChores(); };
@@ -453,7 +453,7 @@ class Node {
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
     set_back_->Tick(now);
     relocation_->Tick();
-    spaces_->fleet().Tick();
+    spaces_->manager().Tick();
     spaces_->backups().Tick();
     spaces_->integrity().Tick();
     spaces_->ledgers().Tick();
@@ -522,7 +522,7 @@ class Node {
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
-  std::optional<spaces::FleetNode> spaces_;
+  std::optional<spaces::SpaceNode> spaces_;
   std::optional<SetBackMembers> set_back_;
   std::optional<Reception> reception_;
   std::optional<Relocation> relocation_;

@@ -19,17 +19,17 @@ constexpr std::uint64_t kCurrentTableWaitNs = 2'000'000'000;
 
 }  // namespace
 
-class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObserver {
+class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetObserver {
  public:
-  explicit Parts(Fleet& fleet) : commons{fleet.site(), fleet.copies(), *this} {
-    commons.copies.Observe(this);
+  explicit Parts(SpaceManager& manager) : commons{manager.site(), manager.replicas(), *this} {
+    commons.replicas.Observe(this);
     commons.site.router.BeforeChange([this] { lender.RecallAll(); });
   }
   ~Parts() override {
     lender.RecallAll();
     commons.site.router.BeforeChange([] {});
     for (auto& [group, space] : spaces) space.calls().Forget();  // what waits may hold a watch or a download
-    commons.copies.StopObserving(this);
+    commons.replicas.StopObserving(this);
     if (timer_ != 0) commons.site.node.executor.Cancel(timer_);
   }
 
@@ -72,7 +72,7 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
 
   bool TickAtHome(remote::SpaceBackend& space) {
     if (space.Dozes()) return true;
-    if (Copy* copy = space.desk().copy()) lender.Notice(*copy);
+    if (Replica* replica = space.desk().replica()) lender.Notice(*replica);
     return space.Tick();
   }
 
@@ -83,7 +83,7 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
     if (!remote::Wire(message).Get(&say, &id)) return;
     if (say == Say::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
       for (auto& [any, space] : spaces) space.OnMessage(space.route().node(), message);
-    } else if (spaces.contains(group) || commons.copies.Find(group) != nullptr) {
+    } else if (spaces.contains(group) || commons.replicas.Find(group) != nullptr) {
       Open(group).courier().Deliver(node, message);
     } else if (say == Say::kView) {
       commons.lanes.Send(node, group, remote::Encode(Say::kLeave, remote::kNoId));
@@ -107,31 +107,31 @@ class Backends::Parts final : public remote::Lanes::Receiver, public CopiesObser
       if (!space.strand().lent()) space.route().OnTableChanged();  // else it was recalled, had its row changed
     }
   }
-  void OnCopyBegun(Copy& copy) override {
-    remote::SpaceBackend* space = Find(copy.spec().group);
-    if (space == nullptr || space->desk().copy() == &copy) return;  // another observer has asked for it just now
-    space->desk().SetCopy(&copy);
+  void OnReplicaStarted(Replica& replica) override {
+    remote::SpaceBackend* space = Find(replica.spec().group);
+    if (space == nullptr || space->desk().replica() == &replica) return;  // another observer has asked for it just now
+    space->desk().SetReplica(&replica);
     space->route().Look();
   }
-  void OnApplied(Copy& copy) override {
-    if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnApplied();
-    lender.Notice(copy);
+  void OnApplied(Replica& replica) override {
+    if (remote::SpaceBackend* space = Find(replica.spec().group)) space->OnApplied();
+    lender.Notice(replica);
     TickLater();
   }
-  void OnWithdrawn(Copy& copy) override { OnCopyEnds(copy); }
-  void OnCopyEnds(Copy& copy) override {
-    if (remote::SpaceBackend* space = Find(copy.spec().group)) space->OnCopyEnds();
+  void OnWithdrawn(Replica& replica) override { OnReplicaStopping(replica); }
+  void OnReplicaStopping(Replica& replica) override {
+    if (remote::SpaceBackend* space = Find(replica.spec().group)) space->OnReplicaStopping();
   }
 
   env::TimerId timer_ = 0;
 };
 
-Backends::Backends(Fleet& fleet) : parts_(std::make_unique<Parts>(fleet)) {}
+Backends::Backends(SpaceManager& manager) : parts_(std::make_unique<Parts>(manager)) {}
 
 Backends::~Backends() = default;
 
 void Backends::Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) {
-  if (name == coord::kDefaultSpace) return done(coord::kFleetGroup);
+  if (name == coord::kDefaultSpace) return done(coord::kSystemGroup);
   Site& site = parts_->commons.site;
   const auto look = [&site, name]() -> Result<GroupId> {
     const coord::Space* row = site.table().Named(name);
@@ -140,9 +140,9 @@ void Backends::Resolve(const std::string& name, std::function<void(Result<GroupI
     return row->group;
   };
   // The name may have been given to a new space while this node was away.
-  const auto usable = [&copies = parts_->commons.copies](const Result<GroupId>& group) {
-    const Copy* copy = group.ok() ? copies.Find(*group) : nullptr;
-    return group.ok() && (copy == nullptr || copy->withdrawal() != Copy::Withdrawal::kDeleted);
+  const auto usable = [&replicas = parts_->commons.replicas](const Result<GroupId>& group) {
+    const Replica* replica = group.ok() ? replicas.Find(*group) : nullptr;
+    return group.ok() && (replica == nullptr || replica->withdrawal() != Replica::Withdrawal::kDeleted);
   };
   coord::RequestContext context;
   if (const Result<GroupId> known = look(); usable(known)) {
@@ -158,7 +158,7 @@ void Backends::Resolve(const std::string& name, std::function<void(Result<GroupI
 }
 
 std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {
-  if (group == coord::kFleetGroup) return {std::shared_ptr<void>(), &parts_->commons.site.first_group.backend()};
+  if (group == coord::kSystemGroup) return {std::shared_ptr<void>(), &parts_->commons.site.first_group.backend()};
   remote::SpaceBackend& space = parts_->Open(group);
   if (!space.strand().movable()) return space.Hold();
   return std::make_shared<remote::KeptBackend>(space.strand(), space.Hold());

@@ -25,11 +25,11 @@ class Shortcuts;
 
 namespace quorate::fleet {
 
-class Fleet;
+class SpaceManager;
 
 class Backends final : public coord::Spaces {
  public:
-  explicit Backends(Fleet& fleet);
+  explicit Backends(SpaceManager& manager);
   ~Backends() override;
 
   void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) override;

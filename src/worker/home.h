@@ -35,10 +35,10 @@ class Home {
     ++version_;
   }
   // From any thread. No lock is taken while the copy is the newest.
-  void Refresh(View* copy) const {
-    if (copy->version == version_) return;
+  void Refresh(View* cached) const {
+    if (cached->version == version_) return;
     const std::lock_guard lock(mutex_);
-    *copy = {view_, version_};
+    *cached = {view_, version_};
   }
 
   // By their numbers, 0 for the home thread: where the group's connections are best, and where one was lately.

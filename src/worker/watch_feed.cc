@@ -10,7 +10,7 @@ constexpr std::uint64_t kEventBytes = 64;  // besides keys and values
 constexpr std::uint64_t kDeliveryBytes = 64;
 constexpr std::size_t kUnreachedMax = 64;  // less than a millisecond's work, with a socket for each
 // For so many watches the edge copies keys and values, or all cores would write to the same reference counts.
-constexpr std::size_t kWatchesForCopy = 16;
+constexpr std::size_t kUnshareWatchesMin = 16;
 
 std::uint64_t BytesOf(const std::vector<coord::WatchEvent>& events) {
   std::uint64_t bytes = kDeliveryBytes;
@@ -108,7 +108,7 @@ void WatchFeed::Send(Stream& stream, coord::WatchHandle watch, Revision revision
 }
 
 void WatchFeed::Deliver(Delivery& delivery) {
-  if (delivery.to.size() >= kWatchesForCopy) {
+  if (delivery.to.size() >= kUnshareWatchesMin) {
     for (coord::WatchEvent& one : delivery.events) {
       Unshare(&one.event.kv);
       if (one.prev_kv) Unshare(&*one.prev_kv);

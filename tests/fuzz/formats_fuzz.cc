@@ -231,7 +231,7 @@ Inputs HealthReportSeeds() {
   server::health::Vitals report;
   report.id = report.leader = ReplicaId(1);
   for (const std::uint64_t id : {1, 2, 3})
-    report.seats.push_back({.id = ReplicaId(id), .name = "n", .reached = id < 3});
+    report.members.push_back({.id = ReplicaId(id), .name = "n", .reached = id < 3});
   report.certificates.push_back({"--cert-file", "a.pem", 100, ""});
   report.disk = {1, 100};
   report.size_bytes = report.quota_bytes = report.syncs = report.connections = report.wall_ms = 1000;

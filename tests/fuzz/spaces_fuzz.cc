@@ -29,7 +29,7 @@ constexpr std::uint64_t kTickNs = 100'000'000;
 constexpr std::size_t kStepsMax = 16;
 
 // An input is a list of steps. Each is one of these and a byte string.
-enum Step : std::uint8_t { kMessage, kCopiesFrame, kCensusFrame, kRemoteFrame, kRelink, kSteps };
+enum Step : std::uint8_t { kMessage, kReplicasFrame, kStatusFrame, kRemoteFrame, kRelink, kSteps };
 
 std::string StepOf(Step step, std::string_view bytes) {
   Writer out;
@@ -53,17 +53,17 @@ class Node final : private env::Transport, private env::Random {
     const host::NodeServices services{*log_, *this, disk_, loop_, loop_};
     system_ =
         host::GroupHost::Start(Options(), services.Whole(), Hooks(), coord::Machine::Make({}, system_engine_)).value();
-    fleet::FleetOptions options = fleet::OptionsForSpaces(Options());
+    fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(Options());
     options.open_etcd_file = [](auto, auto) { return std::make_unique<NoDownload>(); };
-    fleet_.emplace(options, services, store_, static_cast<env::Random&>(*this), *system_);
-    backends_.emplace(*fleet_);
-    CHECK(fleet_->copies().Open().ok());
+    manager_.emplace(options, services, store_, static_cast<env::Random&>(*this), *system_);
+    backends_.emplace(*manager_);
+    CHECK(manager_->replicas().Open().ok());
     router().Start(system_->group());
     CHECK(loop_.RunUntil([this] { return system_->machine().feature_level() == coord::kFeatureLevelMax; }));
 
     coord::Space space;
     space.name = "a";
-    fleet_->admin().Create(std::move(space), [this](const Result<GroupId>& made) { space_ = made.value(); });
+    manager_->admin().Create(std::move(space), [this](const Result<GroupId>& made) { space_ = made.value(); });
     CHECK(loop_.RunUntil(
         [this] { return machine() != nullptr && machine()->feature_level() == coord::kFeatureLevelMax; }));
     router().OnLinkUp(kPeer, link_, Incarnation(1));
@@ -89,7 +89,7 @@ class Node final : private env::Transport, private env::Random {
 
   GroupId space() const { return space_; }
   coord::Machine* machine() {
-    fleet::Copy* const replica = fleet_->copies().Find(space_);
+    fleet::Replica* const replica = manager_->replicas().Find(space_);
     return replica == nullptr ? nullptr : &replica->host().machine();
   }
 
@@ -118,9 +118,9 @@ class Node final : private env::Transport, private env::Random {
     hooks.linked = [] { return std::set<ReplicaId>(); };
     hooks.knows_level = [](ReplicaId) { return coord::kFeatureLevelMax; };
     hooks.on_applied = hooks.on_present = [this] {
-      if (fleet_) fleet_->OnApplied();
+      if (manager_) manager_->OnApplied();
     };
-    hooks.chores = [this] { fleet_->Tick(); };
+    hooks.chores = [this] { manager_->Tick(); };
     return hooks;
   }
 
@@ -129,8 +129,8 @@ class Node final : private env::Transport, private env::Random {
       router().OnLinkDown(kPeer, link_);
       router().OnLinkUp(kPeer, link_ = link_.Next(), Incarnation(1));
     } else {
-      Writer frame = fleet::Router::Frame(step == kCopiesFrame   ? fleet::Channel::kCopies
-                                          : step == kCensusFrame ? fleet::Channel::kCensus
+      Writer frame = fleet::Router::Frame(step == kReplicasFrame   ? fleet::Channel::kReplicas
+                                          : step == kStatusFrame ? fleet::Channel::kStatus
                                                                  : fleet::Channel::kRemote);
       if (step == kMessage) frame.PutRaw(Encode(fleet::remote::kNoId, space_, true));  // one whole piece of its lane
       step == kMessage ? frame.PutBytes(bytes) : frame.PutRaw(bytes);
@@ -139,7 +139,7 @@ class Node final : private env::Transport, private env::Random {
     loop_.RunFor(kTickNs);
   }
 
-  fleet::Router& router() { return fleet_->site().router; }
+  fleet::Router& router() { return manager_->site().router; }
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes) override {}
   std::uint64_t Next() override { return ++draws_ * 0x9e3779b97f4a7c15; }
@@ -152,7 +152,7 @@ class Node final : private env::Transport, private env::Random {
   store::MemoryStore store_{storages_, loop_};
   std::unique_ptr<wal::Log> log_;
   std::unique_ptr<host::GroupHost> system_;
-  std::optional<fleet::Fleet> fleet_;
+  std::optional<fleet::SpaceManager> manager_;
   std::optional<fleet::Backends> backends_;
   GroupId space_;
   LinkId link_{1};
@@ -184,7 +184,7 @@ std::vector<Variant> OneOfEach() {
 // The steps of a transaction across spaces: a read, a prepare, a list of the held keys, and the end.
 std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
   namespace across = coord::across;
-  const across::Terms terms{{kPeer, Incarnation(1), 1}, across::Way::kVotes, {coord::kFleetGroup, space}};
+  const across::Terms terms{{kPeer, Incarnation(1), 1}, across::Way::kVotes, {coord::kSystemGroup, space}};
   const coord::PreparePart part{across::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
   const auto ask = [](std::string encoded_part) {
     const coord::PartQuery query{across::Encode(across::Question{std::move(encoded_part)})};
@@ -216,8 +216,8 @@ Inputs RequestSeeds() {
       Call(Say::kPiece, 2, id, std::optional(coord::SnapshotFormat::kOurs)) + Call(Say::kPiece, 3, id, false) +
           StepOf(kRelink, "") + StepOf(kMessage, Encode(Say::kView, none, coord::ClusterView())),
       StepOf(kRemoteFrame, Encode(none, space, false, Encode(Say::kEnter), space, true, Encode(none))) +
-          StepOf(kCensusFrame, "\1" + Encode(space, id)) + StepOf(kCensusFrame, "\2" + Encode(space, id, none)) +
-          StepOf(kCensusFrame, "\3" + Encode(space, kPeer)) + StepOf(kCopiesFrame, "\1\1\1" + Encode(space, id))};
+          StepOf(kStatusFrame, "\1" + Encode(space, id)) + StepOf(kStatusFrame, "\2" + Encode(space, id, none)) +
+          StepOf(kStatusFrame, "\3" + Encode(space, kPeer)) + StepOf(kReplicasFrame, "\1\1\1" + Encode(space, id))};
   seeds.push_back(CrossSpaceSeed(space, txn));
   for (const coord::Query& query : OneOfEach<coord::Query>()) seeds.push_back(Call(Say::kRead, 2, true, false, query));
   for (const coord::CommandBody& body : OneOfEach<coord::CommandBody>()) seeds.push_back(Propose(body));

@@ -320,7 +320,7 @@ Status WriteSpaces(env::PosixDisk& disk, const OldState& old, const std::vector<
   for (std::size_t i = 0; i < spaces.size(); ++i) {
     const coord::Space& space = spaces[i];
     report->spaces.push_back(space.name);
-    const ReplicaId copy = coord::CopyOn(log->identity.self, space.wanted);
+    const ReplicaId copy = coord::ReplicaOnNode(log->identity.self, space.wanted);
     if (!copy) continue;
     const Result<OldState> state = old.spaces[i].open();
     if (!state.ok()) return state.status();
@@ -331,7 +331,7 @@ Status WriteSpaces(env::PosixDisk& disk, const OldState& old, const std::vector<
     header.meta.members = {space.first, {}, {}};
     header.meta.id = replica::MakeSnapshotId(header.cluster, ReplicaId(), Incarnation(), 1);
     RETURN_IF_ERROR(WriteFile(disk, header, *state, bump, {}, report));
-    log->begun.push_back({space.group, fleet::EncodeCopySpec(fleet::SpecOf(space, copy)), header.meta});
+    log->begun.push_back({space.group, fleet::EncodeReplicaSpec(fleet::SpecOf(space, copy)), header.meta});
   }
   std::ranges::sort(report->spaces);
   return Status::Ok();
@@ -375,7 +375,7 @@ Status Fill(const std::string& part, const OldState& old, const RestoreOptions& 
   const auto self = std::find_if(config.members.begin(), config.members.end(),
                                  [&](const Member& member) { return member.name == config.name; });
   const SnapshotHeader header = NewHeader(old, config);
-  const Result<OldFleet> former = FleetOf(old);
+  const Result<SourceSpaceTable> former = ReadSpaceTable(old);
   if (!former.ok()) return former.status();
   report->spaces_left_out = former->left_out;
   const std::vector<coord::Space> spaces = PlaceRestored(old, former->policy, config);

@@ -17,15 +17,15 @@ void PlaceAnyhow(coord::Space& space, const fleet::Nodes& nodes) {
   coord::Space modest = space;
   modest.nodes.clear();
   modest.across_zones = false;
-  modest.copies = std::clamp<std::size_t>(space.copies, 1, nodes.size());
+  modest.replica_count = std::clamp<std::size_t>(space.replica_count, 1, nodes.size());
   CHECK(fleet::PlaceFirst(modest, nodes).ok());
   space.first = space.voters = space.wanted = modest.wanted;
 }
 
 }  // namespace
 
-Result<OldFleet> FleetOf(const OldState& old) {
-  OldFleet found;
+Result<SourceSpaceTable> ReadSpaceTable(const OldState& old) {
+  SourceSpaceTable found;
   if (old.header.feature_level < coord::kSpacesLevel) return found;
   std::set<GroupId> kept;
   for (const OldSpace& space : old.spaces) kept.insert(space.row.group);
@@ -55,7 +55,7 @@ std::string SomeNames(const std::vector<std::string>& names) {
   return names.size() > kShown ? text + " and " + std::to_string(names.size() - kShown) + " more" : text;
 }
 
-std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::FleetPolicy& policy,
+std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::PlacementPolicy& policy,
                                         const ServeConfig& config) {
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
   fleet::Nodes nodes;
@@ -70,12 +70,12 @@ std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::FleetP
     space.version = 1;
     space.phase = coord::Space::Phase::kServing;
     PlaceAnyhow(space, nodes);
-    for (fleet::NodeFacts& node : nodes) node.copies += coord::CopyOn(node.id, space.wanted) ? 1 : 0;
+    for (fleet::NodeFacts& node : nodes) node.replica_count += coord::ReplicaOnNode(node.id, space.wanted) ? 1 : 0;
   }
   return spaces;
 }
 
-std::vector<replica::SnapshotRow> TableOf(const std::vector<coord::Space>& spaces, coord::FleetPolicy policy) {
+std::vector<replica::SnapshotRow> TableOf(const std::vector<coord::Space>& spaces, coord::PlacementPolicy policy) {
   std::vector<replica::SnapshotRow> rows;
   policy.draining.clear();
   if (policy.version != 0)

@@ -11,17 +11,17 @@
 
 namespace quorate::server {
 
-struct OldFleet {
-  coord::FleetPolicy policy;
+struct SourceSpaceTable {
+  coord::PlacementPolicy policy;
   std::vector<std::string> left_out;  // its table has them, and `spaces` does not
 };
-Result<OldFleet> FleetOf(const OldState& old);
+Result<SourceSpaceTable> ReadSpaceTable(const OldState& old);
 // "a, b and 12 more"
 std::string SomeNames(const std::vector<std::string>& names);
 
 // One for each of old.spaces. Where the members cannot give a space what it asks for, it begins with what they can.
-std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::FleetPolicy& policy,
+std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::PlacementPolicy& policy,
                                         const ServeConfig& config);
-std::vector<replica::SnapshotRow> TableOf(const std::vector<coord::Space>& spaces, coord::FleetPolicy policy);
+std::vector<replica::SnapshotRow> TableOf(const std::vector<coord::Space>& spaces, coord::PlacementPolicy policy);
 
 }  // namespace quorate::server

@@ -162,7 +162,7 @@ std::string_view StateVerdict(const Report& report) {
   const server::health::Integrity& integrity = report.vitals.front().integrity;
   if (integrity.quarantined > 0) return "quarantined";
   if (integrity.differing > 0) return "differs";
-  if (report.vitals.front().seats.size() == 1) return "alone";
+  if (report.vitals.front().members.size() == 1) return "alone";
   const bool in_contact = report.status.leader() != 0;  // Otherwise the last comparison may be old.
   return in_contact && integrity.agreed_index > 0 ? "agrees" : "unknown";
 }

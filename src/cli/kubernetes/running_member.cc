@@ -36,9 +36,9 @@ coord::CommandBody CommandFor(const MemberChange& change, const std::string& url
   return coord::ReplaceMember{change.goes, change.comes, {url}};
 }
 
-bool HasCopies(const coord::SpaceTable& table, ReplicaId member) {
+bool HasSpaceReplicas(const coord::SpaceTable& table, ReplicaId member) {
   return std::ranges::any_of(
-      table.all(), [member](const auto& entry) { return bool(coord::CopyOn(member, entry.second.placed())); });
+      table.all(), [member](const auto& entry) { return bool(coord::ReplicaOnNode(member, entry.second.placed())); });
 }
 
 }  // namespace
@@ -75,7 +75,7 @@ void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
     outcome_ = status;
     news_.notify_all();
   };
-  if (!change.comes && HasCopies(host.machine().spaces(), change.goes)) {
+  if (!change.comes && HasSpaceReplicas(host.machine().spaces(), change.goes)) {
     coord::RequestContext context;
     context.who = coord::ServerIdentity();
     return host.backend().Propose(context, std::move(command), [tell](const Result<coord::CommandOutcome>& outcome) {

@@ -11,9 +11,9 @@ namespace {
 using std::chrono::steady_clock;
 
 // Renews one lease until it is ended or the lease is lost.
-class Keeper final : public Client::Core::Operation {
+class LeaseRenewer final : public Client::Core::Operation {
  public:
-  Keeper(Client::Core& core, std::int64_t id, std::chrono::seconds ttl, steady_clock::time_point since,
+  LeaseRenewer(Client::Core& core, std::int64_t id, std::chrono::seconds ttl, steady_clock::time_point since,
          std::stop_source lost)
       : Operation(core, {.timeout = kNoTimeout}),
         id_(id),
@@ -65,13 +65,13 @@ class Keeper final : public Client::Core::Operation {
 }  // namespace
 
 void Lease::Impl::Keep(std::chrono::seconds ttl, steady_clock::time_point since) {
-  keeper_ = std::make_shared<Keeper>(*core_, id_, ttl, since, lost_);
-  core_->Begin(keeper_);
+  renewer_ = std::make_shared<LeaseRenewer>(*core_, id_, ttl, since, lost_);
+  core_->Begin(renewer_);
 }
 
 Reply<Done> Lease::Impl::Release() {
   if (released_.exchange(true) || lost_.stop_requested()) return Done{};
-  core_->PerformNow([this] { keeper_->Finish(); });
+  core_->PerformNow([this] { renewer_->Finish(); });
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
   client::AskAs(*core_, {client::path::kLeaseRevoke, true, true}, RevokeLease{id_},
                 [promise](Reply<Done> done) { promise->set_value(std::move(done)); });

@@ -27,7 +27,7 @@ class Lease::Impl {
  private:
   const std::int64_t id_;
   const std::shared_ptr<Client::Core> core_;
-  std::shared_ptr<Client::Core::Operation> keeper_;
+  std::shared_ptr<Client::Core::Operation> renewer_;
   std::stop_source lost_;
   std::atomic<bool> released_ = false;
 };

@@ -25,7 +25,7 @@ Result<std::monostate> Execute(const PutPolicy& put, const Execution& run) {
   return WithoutAnswer(run.state.spaces.SetPolicy(put.row));
 }
 
-Result<std::monostate> Execute(const FollowFleet& follow, const Execution& run) {
+Result<std::monostate> Execute(const SetDesiredConfig& follow, const Execution& run) {
   return WithoutAnswer(run.state.spaces.Follow(follow.row));
 }
 

@@ -26,14 +26,14 @@ struct EraseSpace {
 struct PutPolicy {  // a FleetPolicy, in the place of the version before it
   std::string row;
 };
-struct FollowFleet {  // a Charter; one of an earlier generation changes nothing
+struct SetDesiredConfig {  // a Charter; one of an earlier generation changes nothing
   std::string row;
 };
 
 template <class Body, std::uint8_t kNumber, Caller kCaller = Caller::kAdmin>
 using SpaceKind = Kind<Body, std::monostate, KindRules{.number = kNumber, .caller = kCaller, .level = kSpacesLevel}>;
 using SpaceKinds = Kinds<SpaceKind<PutSpace, 60>, SpaceKind<EraseSpace, 61>, SpaceKind<PutPolicy, 62>,
-                         SpaceKind<FollowFleet, 63, Caller::kServer>>;
+                         SpaceKind<SetDesiredConfig, 63, Caller::kServer>>;
 
 template <>
 inline constexpr auto kFields<PutSpace> = std::tuple(&PutSpace::row);
@@ -42,11 +42,11 @@ inline constexpr auto kFields<EraseSpace> = std::tuple(&EraseSpace::group, &Eras
 template <>
 inline constexpr auto kFields<PutPolicy> = std::tuple(&PutPolicy::row);
 template <>
-inline constexpr auto kFields<FollowFleet> = std::tuple(&FollowFleet::row);
+inline constexpr auto kFields<SetDesiredConfig> = std::tuple(&SetDesiredConfig::row);
 
 Result<std::monostate> Execute(const PutSpace& put, const Execution& run);
 Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run);
 Result<std::monostate> Execute(const PutPolicy& put, const Execution& run);
-Result<std::monostate> Execute(const FollowFleet& follow, const Execution& run);
+Result<std::monostate> Execute(const SetDesiredConfig& follow, const Execution& run);
 
 }  // namespace quorate::coord

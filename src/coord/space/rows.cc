@@ -12,20 +12,20 @@ inline constexpr auto kFields<SpacePort> = std::tuple(&SpacePort::wire, &SpacePo
 template <>
 inline constexpr auto kFields<Space> =
     std::tuple(&Space::group, &Space::version, &Space::name, &Space::phase, &Space::protocol, &Space::created_ms,
-               &Space::copies, &Space::nodes, &Space::across_zones, &Space::quota_bytes, &Space::ports,
+               &Space::replica_count, &Space::nodes, &Space::across_zones, &Space::quota_bytes, &Space::ports,
                &Space::generation, &Space::first, &Space::voters, &Space::wanted, &Space::leaving);
 template <>
 inline constexpr auto kFields<NodeZone> = std::tuple(&NodeZone::node, &NodeZone::zone);
 template <>
-inline constexpr auto kFields<FleetPolicy> =
-    std::tuple(&FleetPolicy::version, &FleetPolicy::replace_after_ms, &FleetPolicy::moves_at_once, &FleetPolicy::zones,
-               &FleetPolicy::draining);
+inline constexpr auto kFields<PlacementPolicy> =
+    std::tuple(&PlacementPolicy::version, &PlacementPolicy::replace_after_ms, &PlacementPolicy::moves_at_once, &PlacementPolicy::zones,
+               &PlacementPolicy::draining);
 template <>
-inline constexpr auto kFields<Charter> = std::tuple(&Charter::generation, &Charter::wanted, &Charter::closed);
+inline constexpr auto kFields<DesiredConfig> = std::tuple(&DesiredConfig::generation, &DesiredConfig::wanted, &DesiredConfig::closed);
 
 namespace {
 
-bool AreCopies(const std::vector<ReplicaId>& ids) {
+bool AreValidReplicaIds(const std::vector<ReplicaId>& ids) {
   return std::ranges::adjacent_find(ids, std::greater_equal()) == ids.end() &&
          (ids.empty() || GenerationOf(ids.front()) != 0);
 }
@@ -44,31 +44,31 @@ std::string RowOf(const Space& space) {
   return EncodeFieldsRow(space);
 }
 
-std::string RowOf(const FleetPolicy& policy) {
+std::string RowOf(const PlacementPolicy& policy) {
   return EncodeFieldsRow(policy);
 }
 
-std::string RowOf(const Charter& charter) {
-  return EncodeFieldsRow(charter);
+std::string RowOf(const DesiredConfig& config) {
+  return EncodeFieldsRow(config);
 }
 
 std::optional<Space> SpaceIn(std::string_view row) {
   std::optional<Space> space = DecodeFieldsRow<Space>(row);
   const bool good =
-      space && space->group > kFleetGroup && space->phase >= Space::Phase::kPlanted &&
+      space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
       space->phase <= Space::Phase::kForced && std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&
-      space->generation <= kGenerationMax && std::ranges::all_of(space->ports, IsPort) && AreCopies(space->first) &&
-      AreCopies(space->voters) && AreCopies(space->wanted) && AreCopies(space->leaving);
+      space->generation <= kGenerationMax && std::ranges::all_of(space->ports, IsPort) && AreValidReplicaIds(space->first) &&
+      AreValidReplicaIds(space->voters) && AreValidReplicaIds(space->wanted) && AreValidReplicaIds(space->leaving);
   return good ? space : std::nullopt;
 }
 
-std::optional<FleetPolicy> PolicyIn(std::string_view row) {
-  return DecodeFieldsRow<FleetPolicy>(row);
+std::optional<PlacementPolicy> PolicyIn(std::string_view row) {
+  return DecodeFieldsRow<PlacementPolicy>(row);
 }
 
-std::optional<Charter> CharterIn(std::string_view row) {
-  std::optional<Charter> charter = DecodeFieldsRow<Charter>(row);
-  return charter && charter->generation != 0 && AreCopies(charter->wanted) ? charter : std::nullopt;
+std::optional<DesiredConfig> DecodeDesiredConfigRow(std::string_view row) {
+  std::optional<DesiredConfig> config = DecodeFieldsRow<DesiredConfig>(row);
+  return config && config->generation != 0 && AreValidReplicaIds(config->wanted) ? config : std::nullopt;
 }
 
 }  // namespace quorate::coord

@@ -16,11 +16,11 @@ inline constexpr std::string_view kPolicyRowKey = "p";
 std::string SpaceRowKey(GroupId group);
 
 std::string RowOf(const Space& space);
-std::string RowOf(const FleetPolicy& policy);
-std::string RowOf(const Charter& charter);
+std::string RowOf(const PlacementPolicy& policy);
+std::string RowOf(const DesiredConfig& config);
 // Nothing: damaged, of a newer format, or against what types.h says of it.
 std::optional<Space> SpaceIn(std::string_view row);
-std::optional<FleetPolicy> PolicyIn(std::string_view row);
-std::optional<Charter> CharterIn(std::string_view row);
+std::optional<PlacementPolicy> PolicyIn(std::string_view row);
+std::optional<DesiredConfig> DecodeDesiredConfigRow(std::string_view row);
 
 }  // namespace quorate::coord

@@ -11,7 +11,7 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::string_view kCharterRowKey = "c";
+constexpr std::string_view kDesiredConfigRowKey = "c";
 
 Status BadSpaceRow() {
   return Status::InvalidArgument("quorate: that is no row of the table of spaces");
@@ -27,12 +27,12 @@ SpaceTable::SpaceTable(Tables& tables) : tables_(tables) {
 
 bool SpaceTable::Load(std::string_view key, std::string_view row) {
   if (key == kPolicyRowKey) {
-    policy_ = PolicyIn(row).value_or(FleetPolicy());
+    policy_ = PolicyIn(row).value_or(PlacementPolicy());
     return policy_.version != 0;
   }
-  if (key == kCharterRowKey) {
-    charter_ = CharterIn(row).value_or(Charter());
-    return charter_.generation != 0;
+  if (key == kDesiredConfigRowKey) {
+    desired_config_ = DecodeDesiredConfigRow(row).value_or(DesiredConfig());
+    return desired_config_.generation != 0;
   }
   const std::optional<Space> space = SpaceIn(row);
   if (!space || key != SpaceRowKey(space->group) || names_.contains(space->name)) return false;
@@ -80,7 +80,7 @@ Status SpaceTable::Put(std::string_view row) {
   if (!space) return BadSpaceRow();
   const Space* before = Find(space->group);
   const bool next = space->version == (before == nullptr ? 1 : before->version + 1);
-  if (!next && !QUORATE_BUG(fleet_row_of_any_version)) return errors::FleetChanged();
+  if (!next && !QUORATE_BUG(fleet_row_of_any_version)) return errors::VersionConflict();
   RETURN_IF_ERROR(CheckFree(*space));
   if (before == nullptr && spaces_.size() >= kSpacesMax) {
     return Status::ResourceExhausted("quorate: a fleet has at most " + std::to_string(kSpacesMax) + " spaces");
@@ -93,7 +93,7 @@ Status SpaceTable::Put(std::string_view row) {
 
 Status SpaceTable::Erase(GroupId group, std::uint64_t version) {
   const Space* space = Find(group);
-  if (space == nullptr || space->version != version) return errors::FleetChanged();
+  if (space == nullptr || space->version != version) return errors::VersionConflict();
   tables_.Erase(store::Table::kSpace, SpaceRowKey(group), RowOf(*space));
   Unindex(*space);
   spaces_.erase(group);
@@ -102,21 +102,21 @@ Status SpaceTable::Erase(GroupId group, std::uint64_t version) {
 }
 
 Status SpaceTable::SetPolicy(std::string_view row) {
-  const std::optional<FleetPolicy> policy = PolicyIn(row);
+  const std::optional<PlacementPolicy> policy = PolicyIn(row);
   if (!policy) return BadSpaceRow();
-  if (policy->version != policy_.version + 1) return errors::FleetChanged();
+  if (policy->version != policy_.version + 1) return errors::VersionConflict();
   Store(std::string(kPolicyRowKey), policy_.version == 0 ? "" : RowOf(policy_), RowOf(*policy));
   policy_ = *policy;
   return {};
 }
 
 Status SpaceTable::Follow(std::string_view row) {
-  std::optional<Charter> charter = CharterIn(row);
-  if (!charter) return BadSpaceRow();
-  if (charter->generation <= charter_.generation && !QUORATE_BUG(fleet_follows_older_generation)) return {};
-  charter->closed = charter->closed || charter_.closed;
-  Store(std::string(kCharterRowKey), charter_.generation == 0 ? "" : RowOf(charter_), RowOf(*charter));
-  charter_ = *std::move(charter);
+  std::optional<DesiredConfig> config = DecodeDesiredConfigRow(row);
+  if (!config) return BadSpaceRow();
+  if (config->generation <= desired_config_.generation && !QUORATE_BUG(fleet_follows_older_generation)) return {};
+  config->closed = config->closed || desired_config_.closed;
+  Store(std::string(kDesiredConfigRowKey), desired_config_.generation == 0 ? "" : RowOf(desired_config_), RowOf(*config));
+  desired_config_ = *std::move(config);
   return {};
 }
 

@@ -32,8 +32,8 @@ class SpaceTable {
   const std::map<GroupId, Space>& all() const { return spaces_; }
   const Space* Find(GroupId group) const;
   const Space* Named(std::string_view name) const;
-  const FleetPolicy& policy() const { return policy_; }
-  const Charter& charter() const { return charter_; }
+  const PlacementPolicy& policy() const { return policy_; }
+  const DesiredConfig& desired_config() const { return desired_config_; }
 
   std::uint64_t changes() const { return changes_; }  // rises when anything here may have changed
   void GoOnAs(const SpaceTable& former) { changes_ = former.changes_ + 1; }
@@ -49,8 +49,8 @@ class SpaceTable {
   std::map<GroupId, Space> spaces_;
   std::map<std::string, GroupId, std::less<>> names_;
   std::map<std::uint32_t, GroupId> ports_;
-  FleetPolicy policy_;
-  Charter charter_;
+  PlacementPolicy policy_;
+  DesiredConfig desired_config_;
   std::uint64_t changes_ = 1;
 };
 

@@ -17,7 +17,7 @@ inline Status NoSuchSpace(std::string_view name) {
 inline Status SpaceDeleted() {
   return Make(Reason::kSpaceDeleted, StatusCode::kFailedPrecondition, "quorate: the space was deleted");
 }
-inline Status FleetChanged() {
+inline Status VersionConflict() {
   return Make(Reason::kFleetChanged, StatusCode::kAborted, "quorate: it was changed by another meanwhile: try again");
 }
 

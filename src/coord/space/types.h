@@ -15,29 +15,29 @@
 
 namespace quorate::coord {
 
-inline constexpr GroupId kFleetGroup{1};  // has the members, the table of spaces, and the keys of kDefaultSpace
+inline constexpr GroupId kSystemGroup{1};  // has the members, the table of spaces, and the keys of kDefaultSpace
 inline constexpr std::string_view kDefaultSpace = "default";
 inline constexpr std::size_t kSpacesMax = 10'000;
-inline constexpr std::uint32_t kCopiesMax = 9;
+inline constexpr std::uint32_t kReplicasMax = 9;
 
 // A copy's id is the generation that placed it, above the low bits of its node's id. So it is new at each placement (an
 // old one would come back without its votes), and says where it lives without any table, which might be behind.
-using Seat = Id<struct SeatTag>;
-inline constexpr int kSeatBits = 40;
-inline constexpr std::uint64_t kGenerationMax = (std::uint64_t{1} << (63 - kSeatBits)) - 1;
-constexpr Seat SeatOf(ReplicaId node_or_copy) {
-  return Seat(node_or_copy.value & ((std::uint64_t{1} << kSeatBits) - 1));
+using NodeTag = Id<struct SeatTag>;
+inline constexpr int kNodeTagBits = 40;
+inline constexpr std::uint64_t kGenerationMax = (std::uint64_t{1} << (63 - kNodeTagBits)) - 1;
+constexpr NodeTag NodeTagOf(ReplicaId node_or_replica) {
+  return NodeTag(node_or_replica.value & ((std::uint64_t{1} << kNodeTagBits) - 1));
 }
-constexpr std::uint64_t GenerationOf(ReplicaId copy) {
-  return copy.value >> kSeatBits;
+constexpr std::uint64_t GenerationOf(ReplicaId replica) {
+  return replica.value >> kNodeTagBits;
 }
-constexpr ReplicaId CopyId(ReplicaId node, std::uint64_t generation) {
-  return ReplicaId(generation << kSeatBits | SeatOf(node).value);
+constexpr ReplicaId MakeReplicaId(ReplicaId node, std::uint64_t generation) {
+  return ReplicaId(generation << kNodeTagBits | NodeTagOf(node).value);
 }
 // 0: none of them is there.
-inline ReplicaId CopyOn(ReplicaId node, const std::vector<ReplicaId>& copies) {
-  for (const ReplicaId copy : copies) {
-    if (SeatOf(copy) == SeatOf(node)) return copy;
+inline ReplicaId ReplicaOnNode(ReplicaId node, const std::vector<ReplicaId>& replicas) {
+  for (const ReplicaId replica : replicas) {
+    if (NodeTagOf(replica) == NodeTagOf(node)) return replica;
   }
   return {};
 }
@@ -53,7 +53,7 @@ struct SpacePort {
 
 struct Space {
   enum class Phase : std::uint8_t {
-    kPlanted = 1,  // its one copy is being filled from a snapshot; nobody is served
+    kRestoring = 1,  // its one copy is being filled from a snapshot; nobody is served
     kServing = 2,
     kClosing = 3,  // deleted: it logs that itself, ends its transactions, and leaves the table
     kForced = 4,   // deleted without its quorum: it leaves the table when each node has dropped its copy
@@ -67,7 +67,7 @@ struct Space {
   std::int64_t created_ms = 0;
 
   // ---- what was asked for
-  std::uint32_t copies = 0;
+  std::uint32_t replica_count = 0;
   std::vector<std::string> nodes;  // by name: copies are on these only; empty = on any
   bool across_zones = false;       // no two in one
   std::int64_t quota_bytes = 0;    // 0 = none
@@ -91,7 +91,7 @@ struct Space {
 struct NodeZone {
   std::string node, zone;  // by name: who replaces a node stands where it stood
 };
-struct FleetPolicy {
+struct PlacementPolicy {
   std::uint64_t version = 0;
   std::uint64_t replace_after_ms = 600'000;  // the copies of a node that is silent for so long; 0 = never
   std::uint32_t moves_at_once = 16;
@@ -99,7 +99,7 @@ struct FleetPolicy {
   std::vector<ReplicaId> draining;  // nodes that are to have no copies
 };
 
-struct Charter {
+struct DesiredConfig {
   std::uint64_t generation = 0;  // 0: it is as it began
   std::vector<ReplicaId> wanted;
   bool closed = false;  // for good: it refuses its clients

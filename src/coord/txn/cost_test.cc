@@ -155,16 +155,16 @@ TEST(SpaceTableCostTest, ChangingOneRowDoesNotVisitTheOthers) {
 TEST(SpaceTableCostTest, ALargePolicyOrDesiredConfigIsLinear) {
   EXPECT_TRUE(CostGrowsLinearly(200, [](std::size_t n) {
     CostedSpace space;
-    FleetPolicy policy;
+    PlacementPolicy policy;
     policy.version = 1;
-    Charter charter{2, {}};
+    DesiredConfig config{2, {}};
     for (std::size_t i = 1; i <= n; ++i) {
       policy.zones.push_back({CostedSpace::KeyAt(i), "zone"});
-      charter.wanted.push_back(CopyId(ReplicaId(i), 1));
+      config.wanted.push_back(MakeReplicaId(ReplicaId(i), 1));
     }
     return MeasureCost([&] {
       space.Apply(PutPolicy{RowOf(policy)});
-      space.Apply(FollowFleet{RowOf(charter)});
+      space.Apply(SetDesiredConfig{RowOf(config)});
     });
   }));
 }

@@ -97,7 +97,7 @@ template struct Codec<KeptOutcome>;
 template struct Codec<OutcomeBounds>;
 
 std::size_t FirstPlaceOf(const Terms& terms, bool default_last) {
-  return default_last && terms.groups.size() > 1 && terms.groups.front() == kFleetGroup ? 1 : 0;
+  return default_last && terms.groups.size() > 1 && terms.groups.front() == kSystemGroup ? 1 : 0;
 }
 
 }  // namespace across

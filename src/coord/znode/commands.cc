@@ -42,7 +42,7 @@ Result<ZnodeSessionAttached> Execute(const OpenZnodeSession& open, const Executi
   ZnodeTree& tree = run.state.znodes;
   if (tree.importing()) return Status::Unavailable("quorate: the znodes are being imported");
   RETURN_IF_ERROR(run.state.sessions.Open({open.id, open.ttl_ms}, run.now_ns()).status());
-  tree.Plant();
+  tree.CreateBuiltInZnodes();
   tree.AddSession(open.id, open.password);
   return ZnodeSessionAttached{};
 }
@@ -68,7 +68,7 @@ Result<ZnodesChanged> Execute(const ReapZnodes& reap, const Execution& run) {
 }
 
 Result<ZnodesChanged> Execute(const SetZnodeConfig& config, const Execution& run) {
-  run.state.znodes.Plant();
+  run.state.znodes.CreateBuiltInZnodes();
   std::optional<Znode> node = run.state.znodes.Find(kConfigZnode);
   if (!node || (config.if_mzxid != kAnyVersion && config.if_mzxid != node->mzxid)) return ZnodesChanged{0};
   ZnodeTransaction transaction(run);

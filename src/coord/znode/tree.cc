@@ -250,7 +250,7 @@ bool ZnodeTree::HasAcls() const {
   return !config || AclOf(*config)->entries() != Acl{{AclEntry::kRead, {"world", "anyone"}}};
 }
 
-void ZnodeTree::Plant() {
+void ZnodeTree::CreateBuiltInZnodes() {
   if (root_) return;
   for (const std::string_view path : {std::string_view("/"), kSystemZnode, kQuotaZnode}) Put(path, {});
   Put(kConfigZnode, {.aversion = -1, .acl = Intern({{AclEntry::kRead, {"world", "anyone"}}})});

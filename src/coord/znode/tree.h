@@ -69,7 +69,7 @@ class ZnodeTree {
   void Rollback();
 
   // These cannot be taken back.
-  void Plant();  // the built-in znodes, unless they are there
+  void CreateBuiltInZnodes();  // the built-in znodes, unless they are there
   void AddSession(SessionId id, const std::string& password);
   void RemoveSession(SessionId id);
   void SetImporting(bool importing);

@@ -175,12 +175,12 @@ TEST(ZnodesTest, AnImportBringsCountersAndSessionsAndLiftsTheRevision) {
 
 // Members of two builds must end with one hash, so the built-in znodes stay.
 TEST(ZnodesTest, ARefusedImportIntoAnEmptyTreeLeavesTheBuiltInZnodesAndNothingElse) {
-  Znodes refused(false), planted(false);
+  Znodes refused(false), built_in_only(false);
   const auto node = [](const char* path) { return ImportedZnode{path, "x", false, {}, Lifetime::kPersistent, 0, {}}; };
   EXPECT_FALSE(refused.Apply(ImportZnodes{true, {}, {node("/"), node("/a"), node("//a")}, {}}).status.ok());
-  EXPECT_TRUE(planted.Apply(SetZnodeConfig{"", 12345}).status.ok());
+  EXPECT_TRUE(built_in_only.Apply(SetZnodeConfig{"", 12345}).status.ok());
   EXPECT_EQ(refused.tree().size(), 4u);
-  EXPECT_EQ(refused->StateHash(), planted->StateHash());
+  EXPECT_EQ(refused->StateHash(), built_in_only->StateHash());
   EXPECT_TRUE(refused.Apply(ImportZnodes{true, {}, {node("/a")}, {}}).status.ok());
 }
 

@@ -55,7 +55,7 @@ Grant GrantOfEtcdApi(const SpaceAccess& space, bool anyone_is_root) {
           0, kAllAssets, EnableUsersRemedy(name)};
 }
 
-Grant GrantOfZooKeeper(const Port& port, const SpaceAccess& space) {
+Grant GrantForZooKeeper(const Port& port, const SpaceAccess& space) {
   if (port.protection == Port::kLogin)
     return {"anyone can send the allowed four-letter words only", kZnodes | kZnodePaths};
   if (space.znode_acls && port.protection != Port::kSkipAcls)
@@ -111,7 +111,7 @@ std::optional<Grant> GrantOf(const Port& port, const SpaceAccess& space, bool an
     return Grant{"a client certificate is required", assets};
   }
   if (protocol == Port::kEtcd || protocol == Port::kAdmin) return GrantOfEtcdApi(space, anyone_is_root);
-  if (protocol == Port::kZooKeeper) return GrantOfZooKeeper(port, space);
+  if (protocol == Port::kZooKeeper) return GrantForZooKeeper(port, space);
   if (protocol == Port::kConsul) return GrantOfConsul(port, space);
   if (protocol == Port::kDns) return GrantOfDns(port);
   if (protocol != Port::kAdminServer) return std::nullopt;

@@ -125,11 +125,11 @@ void CheckClocks(const Picture& picture, Findings* out) {
   std::set<std::string> behind;
   std::int64_t most_ms = 0;
   for (const Vitals& member : picture.heard()) {
-    for (const Seat& seat : member.seats) {
-      if (!seat.reached || seat.clock_ahead_ms < kClocksApartMs) continue;
-      ahead.insert(picture.NameOf(seat.id));
+    for (const MemberStatus& peer : member.members) {
+      if (!peer.reached || peer.clock_ahead_ms < kClocksApartMs) continue;
+      ahead.insert(picture.NameOf(peer.id));
       behind.insert(member.name);
-      most_ms = std::max(most_ms, seat.clock_ahead_ms);
+      most_ms = std::max(most_ms, peer.clock_ahead_ms);
     }
   }
   if (ahead.empty()) return;
@@ -146,13 +146,13 @@ void CheckVersions(const Picture& picture, Findings* out) {
   const Vitals& best = picture.best();
   std::map<std::string, std::vector<std::string>> who;
   bool level_waits = best.leader && best.uptime_seconds >= kSettledSeconds;
-  for (const Seat& seat : best.seats) {
-    const Vitals* own = picture.Of(seat.id);
+  for (const MemberStatus& peer : best.members) {
+    const Vitals* own = picture.Of(peer.id);
     level_waits = level_waits && own != nullptr && own->feature_level_max > best.feature_level;
     if (own != nullptr) {
       who[own->version].push_back(own->name);
-    } else if (seat.reached && best.mixed_seconds > 0) {
-      who["an older one"].push_back(picture.NameOf(seat.id));
+    } else if (peer.reached && best.mixed_seconds > 0) {
+      who["an older one"].push_back(picture.NameOf(peer.id));
     }
   }
   if (who.size() > 1) {
@@ -179,7 +179,7 @@ void CheckLayout(const Picture& picture, Findings* out) {
   const Vitals& best = picture.best();
   const std::int64_t voters = best.Voters();
   // With a member that has no vote yet, the number is about to change.
-  if (voters > 0 && voters % 2 == 0 && voters == std::ssize(best.seats)) {
+  if (voters > 0 && voters % 2 == 0 && voters == std::ssize(best.members)) {
     out->push_back(
         {Severity::kWarning,
          Check::kEvenVoters,
@@ -190,9 +190,9 @@ void CheckLayout(const Picture& picture, Findings* out) {
   }
   if (picture.IsTrial()) return;
   std::map<std::string, std::vector<std::string>> on;
-  for (const Seat& seat : best.seats) {
-    const Vitals* own = picture.Of(seat.id);
-    if (seat.votes && own != nullptr && !own->machine.empty()) on[own->machine].push_back(own->name);
+  for (const MemberStatus& peer : best.members) {
+    const Vitals* own = picture.Of(peer.id);
+    if (peer.votes && own != nullptr && !own->machine.empty()) on[own->machine].push_back(own->name);
   }
   for (const auto& [machine, names] : on) {
     if (names.size() < 2 || 2 * std::ssize(names) < voters) continue;

@@ -9,7 +9,7 @@ namespace quorate::server::health {
 
 Picture::Picture(std::vector<Vitals> heard) : heard_(std::move(heard)) {
   for (Vitals& one : heard_) {  // a protocol takes an election's time to notice these
-    const Seat* leader = one.SeatOf(one.leader);
+    const MemberStatus* leader = one.FindMember(one.leader);
     const bool deserted = one.leader == one.id && 2 * one.VotersReached() <= one.Voters();
     if (deserted || (leader != nullptr && !leader->reached)) one.leader = {};
   }
@@ -33,21 +33,21 @@ bool Picture::Runs(ReplicaId member) const {
 
 std::string Picture::NameOf(ReplicaId member) const {
   if (const Vitals* own = Of(member)) return own->name;
-  if (const Seat* seat = best().SeatOf(member); seat != nullptr && !seat->name.empty()) return seat->name;
+  if (const MemberStatus* peer = best().FindMember(member); peer != nullptr && !peer->name.empty()) return peer->name;
   char hex[16];
   return {hex, std::to_chars(hex, hex + sizeof hex, member.value, 16).ptr};
 }
 
 bool Picture::IsTrial() const {
-  return best().seats.size() > 1 &&
+  return best().members.size() > 1 &&
          std::all_of(heard_.begin(), heard_.end(), [](const Vitals& one) { return one.on_localhost; });
 }
 
 std::string Picture::Summary() const {
-  const std::vector<Seat>& seats = best().seats;
-  if (seats.size() == 1 && best().leader) return Say(best().name, " is up, the only member");
-  const auto up = std::count_if(seats.begin(), seats.end(), [this](const Seat& seat) { return Runs(seat.id); });
-  return Say(best().leader ? NameOf(best().leader) : "nobody", " leads, ", up, " of ", seats.size(), " members ",
+  const std::vector<MemberStatus>& members = best().members;
+  if (members.size() == 1 && best().leader) return Say(best().name, " is up, the only member");
+  const auto up = std::count_if(members.begin(), members.end(), [this](const MemberStatus& peer) { return Runs(peer.id); });
+  return Say(best().leader ? NameOf(best().leader) : "nobody", " leads, ", up, " of ", members.size(), " members ",
              up == 1 ? "is" : "are", " up", IsTrial() ? " (a trial on one machine)" : "");
 }
 

@@ -43,7 +43,7 @@ TEST_F(DiagnosisTest, EachLimitIsWhereTheManualSays) {
   const std::int64_t soon = kTestNow + 21 * kSecondsPerDay;
   EXPECT_EQ(Beyond(n2.certificates[0].ends, soon, soon - 1), "warning certificate n2");
   EXPECT_EQ(Beyond(n2.certificates[0].ends, soon, kTestNow), "critical certificate n2");
-  EXPECT_EQ(Beyond(n2.seats[2].clock_ahead_ms, 999, 1000), "warning clocks");
+  EXPECT_EQ(Beyond(n2.members[2].clock_ahead_ms, 999, 1000), "warning clocks");
   EXPECT_EQ(Beyond(n2.uptime_seconds, 26 * 3600, 27 * 3600), "warning backup");
   EXPECT_EQ(Beyond(n2.backup_ms, (kTestNow - 26 * 3600) * 1000, (kTestNow - 27 * 3600) * 1000), "warning backup");
   n1.size_bytes = n1.in_use_bytes + 1;
@@ -95,12 +95,12 @@ TEST_F(DiagnosisTest, MembersThatRunAreNeverGivenUp) {
 TEST_F(DiagnosisTest, WhoIsMissingIsDownSetBackOrNeverStarted) {
   SplitAfter(2, &all);
   all.pop_back();
-  Seat& seat = all[0].seats[2];
-  seat.name = "it's; n3";
+  MemberStatus& peer = all[0].members[2];
+  peer.name = "it's; n3";
   EXPECT_EQ(Advised(), R"(quorate doctor --data-dir DIR;quorate member replace 'it'\''s; n3';)");
-  seat.name = "";
+  peer.name = "";
   EXPECT_EQ(Advised(), "quorate member remove 3;");
-  seat.set_back = true;
+  peer.set_back = true;
   EXPECT_EQ(Advised(), "");
 }
 

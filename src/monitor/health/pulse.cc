@@ -131,31 +131,31 @@ std::int64_t Pulse::SecondsSince(std::optional<std::uint64_t> then_ns) const {
   return then_ns ? (sources_.clock.MonotonicNs() - *then_ns) / kNsPerSecond : 0;
 }
 
-std::vector<Seat> Pulse::Seats() const {
+std::vector<MemberStatus> Pulse::MemberStatuses() const {
   const std::map<ReplicaId, env::TcpPeerState> peers = sources_.transport.peers();
   const std::vector<ReplicaId>& voters = sources_.group.membership().voters;
   const env::KnownPeers& lives = sources_.memory.all();
-  std::vector<Seat> seats;
+  std::vector<MemberStatus> statuses;
   for (const coord::MemberInfo& member : sources_.backend.members()) {
-    Seat& seat = seats.emplace_back();
-    seat.id = member.id;
-    seat.name = member.name;
-    if (!member.peer_urls.empty()) seat.peer_url = member.peer_urls.front();
-    if (!member.client_urls.empty()) seat.client_url = member.client_urls.front();
-    seat.votes = std::find(voters.begin(), voters.end(), member.id) != voters.end();
-    seat.reached = member.id == sources_.config.self;
-    if (const auto life = lives.find(member.id); life != lives.end()) seat.set_back = life->second.set_back;
-    if (const auto peer = peers.find(member.id); peer != peers.end()) seat.trouble = peer->second.trouble;
+    MemberStatus& status = statuses.emplace_back();
+    status.id = member.id;
+    status.name = member.name;
+    if (!member.peer_urls.empty()) status.peer_url = member.peer_urls.front();
+    if (!member.client_urls.empty()) status.client_url = member.client_urls.front();
+    status.votes = std::find(voters.begin(), voters.end(), member.id) != voters.end();
+    status.reached = member.id == sources_.config.self;
+    if (const auto life = lives.find(member.id); life != lives.end()) status.set_back = life->second.set_back;
+    if (const auto peer = peers.find(member.id); peer != peers.end()) status.trouble = peer->second.trouble;
     const auto found = exchange_.heard().find(member.id);
     if (found == exchange_.heard().end()) continue;
     const Exchange::Heard& heard = found->second;
-    seat.reached = heard.linked && !FellSilent(heard);
-    if (heard.linked && !seat.reached) seat.trouble = kSaysNothing;
-    seat.silent_ms = heard.linked && !heard.vitals ? 0 : (sources_.clock.MonotonicNs() - heard.at_ns) / kNsPerMs;
-    seat.clock_ahead_ms = heard.clock_ahead_ms;
+    status.reached = heard.linked && !FellSilent(heard);
+    if (heard.linked && !status.reached) status.trouble = kSaysNothing;
+    status.silent_ms = heard.linked && !heard.vitals ? 0 : (sources_.clock.MonotonicNs() - heard.at_ns) / kNsPerMs;
+    status.clock_ahead_ms = heard.clock_ahead_ms;
   }
-  std::stable_sort(seats.begin(), seats.end(), [](const Seat& a, const Seat& b) { return a.name < b.name; });
-  return seats;
+  std::stable_sort(statuses.begin(), statuses.end(), [](const MemberStatus& a, const MemberStatus& b) { return a.name < b.name; });
+  return statuses;
 }
 
 Vitals Pulse::Own() const {
@@ -163,7 +163,7 @@ Vitals Pulse::Own() const {
   Vitals own = surveyor_->known;
   own.wall_ms = sources_.clock.WallNs() / kNsPerMs;
   own.uptime_seconds = SecondsSince(began_ns_);
-  own.seats = Seats();
+  own.members = MemberStatuses();
   own.leader = status.leadership.leader.value_or(ReplicaId());
   own.leaderless_seconds = SecondsSince(leaderless_ns_);
   own.term = status.leadership.ballot.number;

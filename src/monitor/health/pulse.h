@@ -68,7 +68,7 @@ class Pulse {
 
   void Beat(std::uint64_t now_ns);
   void SurveyMachine();
-  std::vector<Seat> Seats() const;
+  std::vector<MemberStatus> MemberStatuses() const;
   bool FellSilent(const Exchange::Heard& heard) const;
   std::int64_t SecondsSince(std::optional<std::uint64_t> then_ns) const;
 

@@ -18,53 +18,53 @@ bool HasEndedForPeers(const Vitals& member) {
 }
 
 bool FailsInTls(const Picture& picture) {
-  const auto refused = [](const Seat& seat) { return IsAboutTls(seat.trouble); };
+  const auto refused = [](const MemberStatus& peer) { return IsAboutTls(peer.trouble); };
   return std::any_of(picture.heard().begin(), picture.heard().end(), [&](const Vitals& member) {
-    return HasEndedForPeers(member) || std::any_of(member.seats.begin(), member.seats.end(), refused);
+    return HasEndedForPeers(member) || std::any_of(member.members.begin(), member.members.end(), refused);
   });
 }
 
 // " (http://10.0.0.2:2380: connection refused)"
-std::string WhereAndWhy(const Seat& seat) {
-  if (seat.peer_url.empty()) return "";
-  return Say(" (", seat.peer_url, seat.trouble.empty() ? "" : ": ", seat.trouble, ")");
+std::string WhereAndWhy(const MemberStatus& peer) {
+  if (peer.peer_url.empty()) return "";
+  return Say(" (", peer.peer_url, peer.trouble.empty() ? "" : ": ", peer.trouble, ")");
 }
 
 Remedy RenewRemedy() {
   return {"Mend the members' certificates (docs/troubleshoot.md); new files are taken up without a restart"};
 }
 
-Finding Missing(const Picture& picture, const Seat& seat) {
-  const std::string name = picture.NameOf(seat.id);
+Finding Missing(const Picture& picture, const MemberStatus& peer) {
+  const std::string name = picture.NameOf(peer.id);
   const bool led = static_cast<bool>(picture.best().leader);
-  if (seat.set_back) {
+  if (peer.set_back) {
     return {Severity::kWarning,
             Check::kReplaced,
             name,
             Say(name, " came back with an older copy of its disk or an empty one, and does not count under its old id"),
             {{"Leave it running: it joins anew by itself as soon as the others have a majority without it"}}};
   }
-  if (seat.name.empty()) {
+  if (peer.name.empty()) {
     return {Severity::kWarning,
             Check::kReplaced,
             name,
-            Say("member ", name, " was added or took another's place, and has not started", WhereAndWhy(seat)),
+            Say("member ", name, " was added or took another's place, and has not started", WhereAndWhy(peer)),
             {{"Start it there with an empty directory and --join"},
              {"If it is not wanted", Say("quorate member remove ", name)}}};
   }
   Finding found{Severity::kWarning, Check::kMemberDown, name, Say(name, " does not answer the others"), {}};
-  if (seat.silent_ms >= 0) found.what += Say(", last heard ", SaySeconds(seat.silent_ms / 1000), " ago");
-  found.what += WhereAndWhy(seat);
-  if (led && seat.votes && picture.best().VotersReached() == picture.best().Voters() / 2 + 1) {
+  if (peer.silent_ms >= 0) found.what += Say(", last heard ", SaySeconds(peer.silent_ms / 1000), " ago");
+  found.what += WhereAndWhy(peer);
+  if (led && peer.votes && picture.best().VotersReached() == picture.best().Voters() / 2 + 1) {
     found.what += "; one more loss stops the cluster";
   }
-  if (IsAboutTls(seat.trouble) || HasEndedForPeers(picture.best())) {
+  if (IsAboutTls(peer.trouble) || HasEndedForPeers(picture.best())) {
     found.mend = {RenewRemedy()};
     return found;
   }
   found.mend = {
       {"Start it. If it does not start, read its log and ask on its machine", "quorate doctor --data-dir DIR"}};
-  if (seat.trouble == kSaysNothing)
+  if (peer.trouble == kSaysNothing)
     found.mend = {{"Its process or machine stands still, or the network drops everything: look there"}};
   if (led) found.mend.push_back(ReplaceRemedy("If its machine or disk is gone", name));
   return found;
@@ -75,10 +75,10 @@ void CheckLinks(const Picture& picture, Findings* out) {
   std::string gaps;
   for (const Vitals& member : picture.heard()) {
     std::vector<std::string> missed;
-    for (const Seat& seat : member.seats) {
-      const Vitals* other = picture.Of(seat.id);
-      if (seat.reached || other == nullptr) continue;
-      if (other > &member || other->Reaches(member.id)) missed.push_back(other->name + WhereAndWhy(seat));
+    for (const MemberStatus& peer : member.members) {
+      const Vitals* other = picture.Of(peer.id);
+      if (peer.reached || other == nullptr) continue;
+      if (other > &member || other->Reaches(member.id)) missed.push_back(other->name + WhereAndWhy(peer));
     }
     if (!missed.empty()) gaps += Say(gaps.empty() ? "" : "; ", member.name, " does not reach ", SayNames(missed));
   }
@@ -98,7 +98,7 @@ void CheckLinks(const Picture& picture, Findings* out) {
   out->push_back(std::move(found));
 }
 
-Finding NoMajority(const Picture& picture, const std::vector<Seat>& away) {
+Finding NoMajority(const Picture& picture, const std::vector<MemberStatus>& away) {
   const Vitals& best = picture.best();
   const std::int64_t needed = best.Voters() / 2 + 1;
   const std::int64_t up = best.Voters() - std::ssize(away);
@@ -113,8 +113,8 @@ Finding NoMajority(const Picture& picture, const std::vector<Seat>& away) {
     return found;
   }
   std::vector<std::string> names;
-  for (const Seat& seat : away) {
-    if (!seat.set_back) names.push_back(picture.NameOf(seat.id));
+  for (const MemberStatus& peer : away) {
+    if (!peer.set_back) names.push_back(picture.NameOf(peer.id));
   }
   if (std::ssize(names) >= needed - up) {
     found.mend.push_back({Say("Bring back ", std::ssize(names) > needed - up ? Say(needed - up, " of ") : "",
@@ -133,13 +133,13 @@ Finding NoMajority(const Picture& picture, const std::vector<Seat>& away) {
 
 void CheckQuorum(const Picture& picture, Findings* out) {
   const Vitals& best = picture.best();
-  std::vector<Seat> away;  // of the voters
-  for (const Seat& seat : best.seats) {
-    const std::string name = picture.NameOf(seat.id);
-    if (!picture.Runs(seat.id)) {
-      out->push_back(Missing(picture, seat));
-      if (seat.votes) away.push_back(seat);
-    } else if (!seat.votes) {
+  std::vector<MemberStatus> away;  // of the voters
+  for (const MemberStatus& peer : best.members) {
+    const std::string name = picture.NameOf(peer.id);
+    if (!picture.Runs(peer.id)) {
+      out->push_back(Missing(picture, peer));
+      if (peer.votes) away.push_back(peer);
+    } else if (!peer.votes) {
       out->push_back({Severity::kNote,
                       Check::kBehind,
                       name,
@@ -149,7 +149,7 @@ void CheckQuorum(const Picture& picture, Findings* out) {
     }
   }
   for (const Vitals& member : picture.heard()) {
-    if (!best.leader || best.SeatOf(member.id) != nullptr) continue;
+    if (!best.leader || best.FindMember(member.id) != nullptr) continue;
     out->push_back({Severity::kWarning,
                     Check::kReplaced,
                     member.name,

@@ -16,7 +16,7 @@ constexpr std::int64_t kNumberMax = std::int64_t{1} << 53;
 template <class T, class Record>
 concept Of = std::same_as<std::remove_const_t<T>, Record>;
 
-void EachField(Of<Seat> auto& of, auto visit) {
+void EachField(Of<MemberStatus> auto& of, auto visit) {
   visit("id", of.id);
   visit("name", of.name);
   visit("peer_url", of.peer_url);
@@ -84,7 +84,7 @@ void EachField(Of<Vitals> auto& of, auto visit) {
   visit("data_dir", of.data_dir);
   visit("wall_ms", of.wall_ms);
   visit("uptime_seconds", of.uptime_seconds);
-  visit("seats", of.seats);
+  visit("seats", of.members);
   visit("leader", of.leader);
   visit("leaderless_seconds", of.leaderless_seconds);
   visit("term", of.term);
@@ -163,22 +163,22 @@ void FromJson(const json::value& from, T& to) {
 
 }  // namespace
 
-const Seat* Vitals::SeatOf(ReplicaId member) const {
-  const auto found = std::find_if(seats.begin(), seats.end(), [&](const Seat& seat) { return seat.id == member; });
-  return found == seats.end() ? nullptr : &*found;
+const MemberStatus* Vitals::FindMember(ReplicaId member) const {
+  const auto found = std::find_if(members.begin(), members.end(), [&](const MemberStatus& peer) { return peer.id == member; });
+  return found == members.end() ? nullptr : &*found;
 }
 
 bool Vitals::Reaches(ReplicaId member) const {
-  const Seat* seat = SeatOf(member);
-  return seat != nullptr && seat->reached;
+  const MemberStatus* peer = FindMember(member);
+  return peer != nullptr && peer->reached;
 }
 
 std::int64_t Vitals::Voters() const {
-  return std::count_if(seats.begin(), seats.end(), [](const Seat& seat) { return seat.votes; });
+  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.votes; });
 }
 
 std::int64_t Vitals::VotersReached() const {
-  return std::count_if(seats.begin(), seats.end(), [](const Seat& seat) { return seat.votes && seat.reached; });
+  return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.votes && peer.reached; });
 }
 
 std::string EncodeVitals(const std::vector<Vitals>& all) {
@@ -203,7 +203,7 @@ void WithholdPlaces(Vitals* vitals) {
     if (divergence.space != "default") divergence.space.clear();
   }
   vitals->access.Withhold();
-  for (Seat& seat : vitals->seats) seat.peer_url = seat.client_url = seat.trouble = "";
+  for (MemberStatus& peer : vitals->members) peer.peer_url = peer.client_url = peer.trouble = "";
   for (Certificate& certificate : vitals->certificates) {
     certificate.file.clear();
     if (!certificate.trouble.empty()) certificate.trouble = "its status page says why";

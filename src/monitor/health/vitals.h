@@ -20,7 +20,7 @@ namespace quorate::server::health {
 inline constexpr std::string_view kSaysNothing = "connected, but says nothing";  // one of Seat::trouble
 
 // A row of the member table, and what the one who speaks knows of that member.
-struct Seat {
+struct MemberStatus {
   ReplicaId id;
   std::string name;  // empty: it has never started
   std::string peer_url;
@@ -70,7 +70,7 @@ struct Vitals {
   std::int64_t wall_ms = 0;
   std::int64_t uptime_seconds = 0;
 
-  std::vector<Seat> seats;
+  std::vector<MemberStatus> members;
   ReplicaId leader;  // 0: none is known
   std::int64_t leaderless_seconds = 0;
   std::int64_t term = 0;
@@ -112,7 +112,7 @@ struct Vitals {
   Integrity integrity;
   AccessReport access;
 
-  const Seat* SeatOf(ReplicaId member) const;  // null: none
+  const MemberStatus* FindMember(ReplicaId member) const;  // null: none
   bool Reaches(ReplicaId member) const;
   std::int64_t Voters() const;
   std::int64_t VotersReached() const;

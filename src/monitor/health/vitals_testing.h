@@ -13,10 +13,10 @@ inline constexpr std::int64_t kTestNow = 1'800'000'000;  // seconds since 1970
 
 // n1 with id 1 and so on, each on its own machine; n1 leads, and nothing is wrong.
 inline std::vector<Vitals> WellMembers(int count) {
-  std::vector<Seat> seats;
+  std::vector<MemberStatus> members;
   std::vector<Vitals> all;
   for (int n = 1; n <= count; ++n) {
-    seats.push_back(
+    members.push_back(
         {ReplicaId(n), Say("n", n), Say("http://n", n, ":2380"), Say("http://n", n, ":2379"), true, true, false, ""});
     Vitals& one = all.emplace_back();
     one.cluster = ClusterId(7);
@@ -33,14 +33,14 @@ inline std::vector<Vitals> WellMembers(int count) {
     one.open_files_max = 65'536;
     one.connections_max = 1000;
   }
-  for (Vitals& one : all) one.seats = seats;
+  for (Vitals& one : all) one.members = members;
   return all;
 }
 
 // The first `count` and the rest do not reach each other; only a majority keeps n1 as its leader.
 inline void SplitAfter(std::size_t count, std::vector<Vitals>* all) {
   for (Vitals& one : *all) {
-    for (Seat& seat : one.seats) seat.reached = (seat.id.value <= count) == (one.id.value <= count);
+    for (MemberStatus& peer : one.members) peer.reached = (peer.id.value <= count) == (one.id.value <= count);
     if (one.id.value > count || 2 * count <= all->size()) one.leader = {};
   }
 }

@@ -30,7 +30,7 @@ void AddVitalsMetrics(const health::Vitals& own, Exposition* out) {
         "since a client took a whole snapshot from any member; if none was seen, since the start",
         own.backup_ms == 0 ? own.uptime_seconds : (own.wall_ms - own.backup_ms) / 1000);
   std::int64_t behind_ms = 0;
-  for (const health::Seat& seat : own.seats) behind_ms = std::max(behind_ms, seat.clock_ahead_ms);
+  for (const health::MemberStatus& peer : own.members) behind_ms = std::max(behind_ms, peer.clock_ahead_ms);
   gauge("quorate_clock_behind_seconds", "by so much at least another member's clock is ahead", behind_ms / 1e3);
   out->Head("quorate_alarm", "1 while the alarm is raised", "gauge");
   out->Sample("quorate_alarm", "type=\"NOSPACE\"", own.alarm_no_space ? 1 : 0);

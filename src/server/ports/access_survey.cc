@@ -121,7 +121,7 @@ void AccessSurvey::Poll(std::uint64_t now_ns) {
 
 void AccessSurvey::Refresh(std::uint64_t now_ns) {
   if (now_ns < earliest_ns_ || !system_group_.present().once()) return;
-  earliest_ns_ = now_ns + kSurveyIntervalPerReplicaNs * fleet_.copies().all().size();
+  earliest_ns_ = now_ns + kSurveyIntervalPerReplicaNs * manager_.replicas().all().size();
   Survey();
   LogNewFindings();
 }
@@ -130,9 +130,9 @@ void AccessSurvey::Survey() {
   coord::Machine& machine = system_group_.machine();
   report_ = {ListenersOfAllSpaces(config_), {}};
   report_.Add({true, machine.auth().enabled(), machine.znodes().tree().HasAcls(), ListenersOfDefault(config_), {}});
-  for (const auto& [group, copy] : fleet_.copies().all()) {
+  for (const auto& [group, replica] : manager_.replicas().all()) {
     const coord::Space* space = machine.spaces().Find(group);
-    const fleet::Copy::Figures figures = copy->figures();
+    const fleet::Replica::Figures figures = replica->figures();
     if (space == nullptr || space->phase != coord::Space::Phase::kServing || !figures.caught_up_once) continue;
     report_.Add({false, figures.users, figures.znode_acls, ListenersOfSpace(config_, *space), {space->name}});
   }

@@ -20,8 +20,8 @@ namespace quorate::server {
 
 class AccessSurvey {
  public:
-  AccessSurvey(const ServeConfig& config, host::GroupHost& system_group, fleet::Fleet& fleet)
-      : config_(config), system_group_(system_group), fleet_(fleet) {}
+  AccessSurvey(const ServeConfig& config, host::GroupHost& system_group, fleet::SpaceManager& manager)
+      : config_(config), system_group_(system_group), manager_(manager) {}
 
   // Runs a survey if one is due. Until the member has caught up, its tables show an old state, and the report is empty.
   void Poll(std::uint64_t now_ns);
@@ -38,7 +38,7 @@ class AccessSurvey {
 
   const ServeConfig& config_;
   host::GroupHost& system_group_;
-  fleet::Fleet& fleet_;
+  fleet::SpaceManager& manager_;
   health::AccessReport report_;
   std::size_t warnings_ = 0;
   std::set<std::vector<std::string>> logged_;  // The details of the previous survey's findings.

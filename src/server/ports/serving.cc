@@ -127,13 +127,13 @@ void Serving::OpenFronts() {
   frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
   frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
   frontend_options.auth.jwt = std::move(jwt_keys_);
-  across_.emplace(member_->spaces.fleet(), member_->spaces.backends(), member_->spaces.transactions(),
+  across_.emplace(member_->spaces.manager(), member_->spaces.backends(), member_->spaces.transactions(),
                   frontend_options);
   metered_.emplace(member_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
   member_->spaces.backups().OnAllSaved([this] { meter_.Saved(clock_.WallNs()); });
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
   entrances_ = spaces::Entrances::Make(
-      {config_, member_->spaces.fleet(), member_->spaces.backends(), reactor_, *etcd_, client_tls_});
+      {config_, member_->spaces.manager(), member_->spaces.backends(), reactor_, *etcd_, client_tls_});
   doors_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
                  entrances_->lobby(), nullptr, 0);
   const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
@@ -141,7 +141,7 @@ void Serving::OpenFronts() {
   member_->host.backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
   recovery_.emplace(RecoveryReport::From(machine()));
   recovery_->IncludeSpaces([this] { return member_->spaces.ledgers().Problems(); });
-  access_.emplace(config_, member_->host, member_->spaces.fleet());
+  access_.emplace(config_, member_->host, member_->spaces.manager());
   TakePulse();
   admin_ = std::make_unique<Admin>(
       Sources(),

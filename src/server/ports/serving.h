@@ -40,7 +40,7 @@ class Serving {
  public:
   struct Running {  // the member; all of it outlives this
     host::GroupHost& host;
-    spaces::FleetNode& spaces;
+    spaces::SpaceNode& spaces;
     env::TcpTransport& transport;
     const env::PeerMemory& memory;
     host::NodeServices node;

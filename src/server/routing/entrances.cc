@@ -8,17 +8,17 @@ namespace {
 
 constexpr std::uint64_t kChoresOfASecond = 10;
 
-class WiredEntrances final : public Entrances, private fleet::CopiesObserver {
+class WiredEntrances final : public Entrances, private fleet::ReplicaSetObserver {
  public:
   explicit WiredEntrances(Parts parts) : parts_(std::move(parts)) {
-    parts_.fleet.copies().Observe(this);
+    parts_.manager.replicas().Observe(this);
     parts_.backends.OnViews([this](GroupId group) { residents_.Review(group); });
     parts_.backends.NameAddressesBy([this](const coord::Space& space, const coord::MemberInfo& node) {
       return signs_.UrlsOf(space.name, node.id);
     });
   }
   ~WiredEntrances() override {
-    parts_.fleet.copies().StopObserving(this);
+    parts_.manager.replicas().StopObserving(this);
     parts_.backends.OnViews(nullptr);
     parts_.backends.NameAddressesBy(nullptr);
   }
@@ -89,10 +89,10 @@ class WiredEntrances final : public Entrances, private fleet::CopiesObserver {
   }
 
   const Parts parts_;
-  fleet::Site& site_ = parts_.fleet.site();
+  fleet::Site& site_ = parts_.manager.site();
   Lobby lobby_{site_, parts_.backends, parts_.config.space_domains};
   Signs signs_{parts_.config};
-  Residents residents_{parts_.config, parts_.fleet, parts_.backends, parts_.reactor,
+  Residents residents_{parts_.config, parts_.manager, parts_.backends, parts_.reactor,
                        parts_.listener.limits().max_connections};
   Relay relay_{{site_, parts_.backends, parts_.reactor, lobby_, residents_, signs_}};
   Ports ports_{parts_.config, parts_.reactor, parts_.listener, parts_.tls, relay_};

@@ -19,7 +19,7 @@ class Entrances {
  public:
   struct Parts {
     const ServeConfig& config;
-    fleet::Fleet& fleet;
+    fleet::SpaceManager& manager;
     fleet::Backends& backends;
     net::Reactor& reactor;
     net::Listener& listener;  // of etcd's port

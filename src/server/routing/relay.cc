@@ -127,9 +127,9 @@ void Relay::Look() {
     questions_.erase(questions_.begin());
   }
   if (site.table().all().empty()) return;  // an older build may be among them
-  for (const auto& [seat, peer] : site.router.peers()) {
+  for (const auto& [node_tag, peer] : site.router.peers()) {
     if (!peer.link || !shown_to_.insert(peer.node).second) continue;
-    lanes_.Send(peer.node, coord::kFleetGroup, Encode(Relayed::kSigns, fleet::remote::kNoId, parts_.signs.own()));
+    lanes_.Send(peer.node, coord::kSystemGroup, Encode(Relayed::kSigns, fleet::remote::kNoId, parts_.signs.own()));
   }
 }
 

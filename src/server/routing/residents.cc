@@ -28,10 +28,10 @@ ServeConfig ConfigOfSpaces(ServeConfig config) {
 
 }  // namespace
 
-Residents::Residents(const ServeConfig& config, fleet::Fleet& fleet, fleet::Backends& backends, net::Reactor& reactor,
+Residents::Residents(const ServeConfig& config, fleet::SpaceManager& manager, fleet::Backends& backends, net::Reactor& reactor,
                      std::size_t connections_max)
     : config_(ConfigOfSpaces(config)),
-      fleet_(fleet),
+      manager_(manager),
       backends_(backends),
       reactor_(reactor),
       connections_max_(connections_max) {}
@@ -42,9 +42,9 @@ bool Residents::IsHere(GroupId group) const {
 }
 
 Residents::Resident* Residents::Open(GroupId group) {
-  const fleet::Copy* copy = fleet_.copies().Find(group);
-  if (copy == nullptr) return nullptr;
-  Resident fresh{copy->strand().Keep(), backends_.Find(group)};
+  const fleet::Replica* replica = manager_.replicas().Find(group);
+  if (replica == nullptr) return nullptr;
+  Resident fresh{replica->strand().Keep(), backends_.Find(group)};
   return IsHere(group) ? &residents_.try_emplace(group, std::move(fresh)).first->second : nullptr;
 }
 
@@ -55,7 +55,7 @@ void Residents::Serve(GroupId group, coord::SpacePort::Wire wire, std::unique_pt
   if (wire == coord::SpacePort::Wire::kConsul) return Consul(group)->Serve(std::move(stream));
   if (wire == coord::SpacePort::Wire::kDns) return Consul(group)->ServeDns(std::move(stream));
   if (resident->zookeeper == nullptr) {  // without addresses it cannot fail
-    resident->zookeeper = *zookeeper::Port::Open({config_, fleet_.copies().Find(group)->host(), *resident->backend,
+    resident->zookeeper = *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *resident->backend,
                                                   reactor_, site_.node.executor, site_.node.clock, site_.random,
                                                   connections_max_, [this] { return Linked(); }});
   }
@@ -66,7 +66,7 @@ consul::Port* Residents::Consul(GroupId group) {
   Resident* resident = Open(group);
   if (resident == nullptr) return nullptr;
   if (resident->consul == nullptr) {
-    resident->consul = *consul::Port::Open({config_, fleet_.copies().Find(group)->host(), *resident->backend, reactor_,
+    resident->consul = *consul::Port::Open({config_, manager_.replicas().Find(group)->host(), *resident->backend, reactor_,
                                             site_.node.executor, site_.node.clock, site_.random, connections_max_,
                                             [this] { return Linked(); }, [this, group] { return Holders(group); }},
                                            {}, {});
@@ -90,7 +90,7 @@ void Residents::Look() {
 
 std::set<ReplicaId> Residents::Linked() const {
   std::set<ReplicaId> nodes;
-  for (const auto& [seat, peer] : site_.router.peers()) {
+  for (const auto& [node_tag, peer] : site_.router.peers()) {
     if (site_.Hears(peer.node)) nodes.insert(peer.node);
   }
   return nodes;
@@ -100,8 +100,8 @@ std::vector<coord::MemberInfo> Residents::Holders(GroupId group) const {
   const coord::Space* row = site_.table().Find(group);
   std::vector<coord::MemberInfo> holders;
   for (coord::MemberInfo& node : site_.first_group.backend().members()) {
-    if (row == nullptr || !coord::CopyOn(node.id, row->placed())) continue;
-    node.learner = !coord::CopyOn(node.id, row->voters);
+    if (row == nullptr || !coord::ReplicaOnNode(node.id, row->placed())) continue;
+    node.learner = !coord::ReplicaOnNode(node.id, row->voters);
     holders.push_back(std::move(node));
   }
   return holders;

@@ -20,7 +20,7 @@ namespace quorate::server::spaces {
 
 class Residents {
  public:
-  Residents(const ServeConfig& config, fleet::Fleet& fleet, fleet::Backends& backends, net::Reactor& reactor,
+  Residents(const ServeConfig& config, fleet::SpaceManager& manager, fleet::Backends& backends, net::Reactor& reactor,
             std::size_t connections_max);
 
   // The stream is closed unless the space is served from here. `subject`: of the client's certificate.
@@ -44,8 +44,8 @@ class Residents {
   std::vector<coord::MemberInfo> Holders(GroupId group) const;
 
   const ServeConfig config_;  // without what is default's alone
-  fleet::Fleet& fleet_;
-  fleet::Site& site_ = fleet_.site();
+  fleet::SpaceManager& manager_;
+  fleet::Site& site_ = manager_.site();
   fleet::Backends& backends_;
   net::Reactor& reactor_;
   const std::size_t connections_max_;

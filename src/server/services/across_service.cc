@@ -37,7 +37,7 @@ struct AcrossAsking {
 };
 
 Result<txn::RecordName> RecordOf(const AcrossAsking& call, const std::string& id, std::uint32_t attempt) {
-  if (call.own.group != coord::kFleetGroup) {
+  if (call.own.group != coord::kSystemGroup) {
     return Status::FailedPrecondition("quorate: a transaction of databases and several spaces is begun in default");
   }
   if (!txn::MadeAtMs(id) || attempt > txn::kAttemptsMax) {
@@ -50,12 +50,12 @@ Result<txn::RecordName> RecordOf(const AcrossAsking& call, const std::string& id
 
 class AcrossService::Impl {
  public:
-  Impl(fleet::Fleet& fleet, coord::Spaces& spaces, fleet::Transactions& transactions,
+  Impl(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
        const frontend::etcd::Options& ports)
-      : fleet_(fleet),
+      : manager_(manager),
         spaces_(spaces),
         transactions_(transactions),
-        wiring_{fleet.site().first_group.backend(), fleet.site().node.executor, fleet.site().random, ports} {
+        wiring_{manager.site().first_group.backend(), manager.site().node.executor, manager.site().random, ports} {
     Serve("Transactions/Run", &Impl::Run);
     Serve("Transactions/Prepare", &Impl::Prepare);
     Serve("Transactions/Finish", &Impl::Finish);
@@ -71,8 +71,8 @@ class AcrossService::Impl {
     const auto take = [this, answer](const coord::RequestContext& context, const std::string& encoded,
                                      std::function<void(Result<std::string>)> done) {
       const frontend::etcd::AcrossCall asked = frontend::etcd::ReadAcrossCall(encoded);
-      const coord::Space* row = fleet_.site().table().Find(asked.own);
-      if (row == nullptr && asked.own != coord::kFleetGroup) return done(coord::errors::SpaceDeleted());
+      const coord::Space* row = manager_.site().table().Find(asked.own);
+      if (row == nullptr && asked.own != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
       Request request;
       if (!request.ParseFromArray(asked.message.data(), static_cast<int>(asked.message.size()))) {
         return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
@@ -82,13 +82,13 @@ class AcrossService::Impl {
                                                                            std::string(asked.certificate),
                                                                            asked.reserved, std::move(done)}));
     };
-    fleet_.site().first_group.backend().ServeCalls(method, take);
+    manager_.site().first_group.backend().ServeCalls(method, take);
   }
 
   void Run(v1::RunRequest& request, const Call& call) {
     call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
     call->transaction.default_last =
-        fleet_.site().first_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
+        manager_.site().first_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
     call->parts.Swap(request.mutable_parts());
     TakeParts(call, [this, call] { transactions_.Run(std::move(call->transaction), Telling(call)); });
   }
@@ -119,9 +119,9 @@ class AcrossService::Impl {
   }
 
   void ListHeld(v1::ListHeldRequest& /*request*/, const Call& call) {
-    const bool all = call->own.group == coord::kFleetGroup;
+    const bool all = call->own.group == coord::kSystemGroup;
     transactions_.List(all ? std::nullopt : std::optional(call->own.group), [this, call, all](txn::HeldParts held) {
-      const fleet::Nodes nodes = fleet_.keeper().nodes();
+      const fleet::Nodes nodes = manager_.repairer().nodes();
       v1::ListHeldResponse response;
       for (txn::HeldPart& part : held.parts) {
         if (!all) part.spaces = {part.space};
@@ -178,7 +178,7 @@ class AcrossService::Impl {
     transaction.reads_bytes = call->reserved;
     if (call->reserved != 0) return then();
     WeighReads(
-        spaces_, transaction.parts, std::min(transaction.deadline_ns, fleet_.site().now_ns() + kWeighingNs),
+        spaces_, transaction.parts, std::min(transaction.deadline_ns, manager_.site().now_ns() + kWeighingNs),
         [call, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
           if (alive.expired()) return;
           if (!bytes.ok()) return call->answer(bytes.status());
@@ -197,19 +197,19 @@ class AcrossService::Impl {
   }
 
   std::uint64_t DeadlineOf(const AcrossAsking& call) const {
-    const std::uint64_t latest = fleet_.site().node.clock.MonotonicNs() + kAcrossPatienceNs;
+    const std::uint64_t latest = manager_.site().node.clock.MonotonicNs() + kAcrossPatienceNs;
     return call.context.deadline_ns == 0 ? latest : std::min(call.context.deadline_ns, latest);
   }
 
   fleet::Transactions::Answered Telling(const Call& call) {
     return [call,
-            bytes_max = fleet_.site().first_group.machine().answer_bytes_max()](Result<txn::TransactionAnswer> told) {
+            bytes_max = manager_.site().first_group.machine().answer_bytes_max()](Result<txn::TransactionAnswer> told) {
       if (!told.ok()) return call->answer(told.status());
       call->answer(EncodeRunAnswer(*std::move(told), call->spaces, bytes_max));
     };
   }
 
-  fleet::Fleet& fleet_;
+  fleet::SpaceManager& manager_;
   coord::Spaces& spaces_;
   fleet::Transactions& transactions_;
   const frontend::etcd::Wiring wiring_;
@@ -217,9 +217,9 @@ class AcrossService::Impl {
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-AcrossService::AcrossService(fleet::Fleet& fleet, coord::Spaces& spaces, fleet::Transactions& transactions,
+AcrossService::AcrossService(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
                              const frontend::etcd::Options& ports)
-    : impl_(std::make_unique<Impl>(fleet, spaces, transactions, ports)) {}
+    : impl_(std::make_unique<Impl>(manager, spaces, transactions, ports)) {}
 
 AcrossService::~AcrossService() = default;
 

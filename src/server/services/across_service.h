@@ -12,7 +12,7 @@ namespace quorate::coord {
 class Spaces;
 }
 namespace quorate::fleet {
-class Fleet;
+class SpaceManager;
 class Transactions;
 }  // namespace quorate::fleet
 namespace quorate::frontend::etcd {
@@ -27,7 +27,7 @@ namespace quorate::server::spaces {
 class AcrossService {
  public:
   // `ports`: what the frontends are made with, for their limits and their kind of tokens.
-  AcrossService(fleet::Fleet& fleet, coord::Spaces& spaces, fleet::Transactions& transactions,
+  AcrossService(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
                 const frontend::etcd::Options& ports);
   ~AcrossService();
 

@@ -45,30 +45,30 @@ ReplicaId BestSource(const coord::Space& space, ReplicaId self, const fleet::Rep
   const auto found = reports.find(space.group);
   if (found == reports.end() || found->second.empty()) return {};
   return std::ranges::max(found->second, {},
-                          [&](const fleet::CopyReport& one) {
-                            return std::tuple(one.votes, std::ranges::binary_search(space.wanted, one.copy),
-                                              coord::SeatOf(one.copy) == coord::SeatOf(self), one.leads);
+                          [&](const fleet::ReplicaReport& one) {
+                            return std::tuple(one.votes, std::ranges::binary_search(space.wanted, one.replica),
+                                              coord::NodeTagOf(one.replica) == coord::NodeTagOf(self), one.leads);
                           })
-      .copy;
+      .replica;
 }
 
-class FleetBackups final : public Backups {
+class BackupServiceImpl final : public Backups {
  public:
-  FleetBackups(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions)
-      : fleet_(fleet), site_(fleet.site()), spaces_(spaces), transactions_(transactions) {
-    Serve("Backups/Pin", &FleetBackups::Pin);
-    Serve("Backups/Deleted", &FleetBackups::Deleted);
-    Serve("Backups/Read", &FleetBackups::Read);
-    Serve("Backups/Plant", &FleetBackups::Plant);
+  BackupServiceImpl(fleet::SpaceManager& manager, const Service& spaces, fleet::Transactions& transactions)
+      : manager_(manager), site_(manager.site()), spaces_(spaces), transactions_(transactions) {
+    Serve("Backups/Pin", &BackupServiceImpl::Pin);
+    Serve("Backups/Deleted", &BackupServiceImpl::Deleted);
+    Serve("Backups/Read", &BackupServiceImpl::Read);
+    Serve("Backups/Plant", &BackupServiceImpl::Restore);
   }
 
-  void KeepLast(fleet::Copy& copy, fleet::Done done) override { deleted_.Keep(copy, std::move(done)); }
+  void KeepLast(fleet::Replica& replica, fleet::Done done) override { deleted_.Keep(replica, std::move(done)); }
   void OnAllSaved(std::function<void()> tell) override { all_saved_ = std::move(tell); }
   void Tick() override {
     relay_.Tick();
     pins_.Tick();
     deleted_.Tick();
-    nursery_.Tick();
+    restorer_.Tick();
     std::erase_if(kept_ns_, [this](const auto& kept) { return kept.second + kKeepEveryNs <= site_.now_ns(); });
   }
 
@@ -78,7 +78,7 @@ class FleetBackups final : public Backups {
   using Context = coord::RequestContext;
 
   template <class Request>
-  void Serve(const char* method, void (FleetBackups::*answer)(const Context&, const Request&, const Answer&)) {
+  void Serve(const char* method, void (BackupServiceImpl::*answer)(const Context&, const Request&, const Answer&)) {
     site_.first_group.backend().ServeCalls(
         method, [this, answer](const Context& context, const std::string& encoded, const Answer& done) {
           Request request;
@@ -106,12 +106,12 @@ class FleetBackups final : public Backups {
     };
     site_.first_group.backend().ReadBarrier({}, [this, answer, choose](const Status& passed) {
       if (!passed.ok()) return answer(passed);
-      site_.table().all().empty() ? choose({}) : fleet_.census().Take({}, choose);
+      site_.table().all().empty() ? choose({}) : manager_.status_collector().Take({}, choose);
     });
   }
 
   Result<v1::BackupParts> Choose(const v1::PinRequest& request, const fleet::Reports& reports) const {
-    const fleet::Nodes nodes = fleet_.keeper().nodes();
+    const fleet::Nodes nodes = manager_.repairer().nodes();
     const std::uint64_t pin = (site_.random.Next() << 2) | (request.name().empty() ? kPinOfAll : kPinOfOne);
     v1::BackupParts parts;
     const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
@@ -124,14 +124,14 @@ class FleetBackups final : public Backups {
       part.set_with_log(!request.survivor().empty());
     };
     if (!request.survivor().empty()) {
-      const Result<coord::Space> row = fleet_.admin().Row(request.name());
+      const Result<coord::Space> row = manager_.admin().Row(request.name());
       const Result<fleet::NodeFacts> node = fleet::NodeNamed(nodes, request.survivor());
       if (!row.ok() || !node.ok()) return row.ok() ? node.status() : row.status();
       add(row->name, row->group, node->id);
       return parts;
     }
     const bool all = request.name().empty();
-    if (all || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kFleetGroup, site_.self);
+    if (all || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kSystemGroup, site_.self);
     const std::set<std::string_view> ignored(request.ignore().begin(), request.ignore().end());
     for (const auto& [group, row] : site_.table().all()) {
       const bool wanted = all ? !ignored.contains(row.name) : row.name == request.name();
@@ -145,7 +145,7 @@ class FleetBackups final : public Backups {
       add(row.name, group, source);
     }
     if (parts.parts().empty()) {
-      RETURN_IF_ERROR(fleet_.admin().Row(request.name()).status());
+      RETURN_IF_ERROR(manager_.admin().Row(request.name()).status());
       return Status::FailedPrecondition("quorate: space " + request.name() + " is being restored or deleted");
     }
     std::uint64_t behind = parts.parts_size();
@@ -191,7 +191,7 @@ class FleetBackups final : public Backups {
 
   // Builds without spaces are sent nothing.
   fleet::Nodes Listening() const {
-    fleet::Nodes nodes = fleet_.keeper().nodes();
+    fleet::Nodes nodes = manager_.repairer().nodes();
     const bool others = site_.first_group.machine().feature_level() >= coord::kSpacesLevel;
     std::erase_if(nodes,
                   [&](const fleet::NodeFacts& node) { return !node.heard || (!others && node.id != site_.self); });
@@ -235,11 +235,11 @@ class FleetBackups final : public Backups {
     one({});
   }
 
-  void Plant(const Context&, const v1::PlantRequest& request, const Answer& answer) {
-    if (request.space_id() != 0) return nursery_.Add(GroupId(request.space_id()), request.data(), ThenAnswer(answer));
+  void Restore(const Context&, const v1::PlantRequest& request, const Answer& answer) {
+    if (request.space_id() != 0) return restorer_.Add(GroupId(request.space_id()), request.data(), ThenAnswer(answer));
     Result<coord::Space> space = spaces_.NewSpace(request.settings());
     if (!space.ok()) return answer(space.status());
-    nursery_.Begin(*std::move(space), request.replace(), [answer](const Result<GroupId>& group) {
+    restorer_.Begin(*std::move(space), request.replace(), [answer](const Result<GroupId>& group) {
       if (!group.ok()) return answer(group.status());
       v1::PlantResponse response;
       response.set_space_id(group->value);
@@ -277,22 +277,22 @@ class FleetBackups final : public Backups {
     answer(MalformedCall());
   }
 
-  fleet::Fleet& fleet_;
+  fleet::SpaceManager& manager_;
   fleet::Site& site_;
   const Service& spaces_;
   fleet::Transactions& transactions_;
   std::function<void()> all_saved_ = [] {};
-  Pins pins_{fleet_};
-  DeletedSpaces deleted_{fleet_};
-  fleet::Nursery nursery_{fleet_};
-  BackupRelay relay_{site_, std::bind_front(&FleetBackups::OnAsked, this)};
+  Pins pins_{manager_};
+  DeletedSpaces deleted_{manager_};
+  fleet::SpaceRestorer restorer_{manager_};
+  BackupRelay relay_{site_, std::bind_front(&BackupServiceImpl::OnAsked, this)};
   std::map<std::uint64_t, std::uint64_t> kept_ns_;  // when all nodes were told that a backup goes on
 };
 
 }  // namespace
 
-std::unique_ptr<Backups> Backups::Make(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions) {
-  return std::make_unique<FleetBackups>(fleet, spaces, transactions);
+std::unique_ptr<Backups> Backups::Make(fleet::SpaceManager& manager, const Service& spaces, fleet::Transactions& transactions) {
+  return std::make_unique<BackupServiceImpl>(manager, spaces, transactions);
 }
 
 }  // namespace quorate::server::spaces

@@ -14,10 +14,10 @@ namespace quorate::server::spaces {
 
 class Backups {
  public:
-  static std::unique_ptr<Backups> Make(fleet::Fleet& fleet, const Service& spaces, fleet::Transactions& transactions);
+  static std::unique_ptr<Backups> Make(fleet::SpaceManager& manager, const Service& spaces, fleet::Transactions& transactions);
   virtual ~Backups() = default;
 
-  virtual void KeepLast(fleet::Copy& copy, fleet::Done done) = 0;  // FleetOptions::keep_last
+  virtual void KeepLast(fleet::Replica& replica, fleet::Done done) = 0;  // FleetOptions::keep_last
   virtual void Tick() = 0;                                         // with the fleet's
   virtual void OnAllSaved(std::function<void()> tell) = 0;         // a client has read such a file to its end
 };

@@ -15,14 +15,14 @@
 
 namespace quorate::server::spaces {
 
-class DeletedSpaces final : private fleet::CopiesObserver {
+class DeletedSpaces final : private fleet::ReplicaSetObserver {
  public:
-  explicit DeletedSpaces(fleet::Fleet& fleet);
-  ~DeletedSpaces() override { fleet_.copies().StopObserving(this); }
+  explicit DeletedSpaces(fleet::SpaceManager& manager);
+  ~DeletedSpaces() override { manager_.replicas().StopObserving(this); }
   DeletedSpaces(const DeletedSpaces&) = delete;
   DeletedSpaces& operator=(const DeletedSpaces&) = delete;
 
-  void Keep(fleet::Copy& copy, fleet::Done done);  // FleetOptions::keep_last
+  void Keep(fleet::Replica& replica, fleet::Done done);  // FleetOptions::keep_last
   v1::BackupParts List() const;
   Result<PartStream::Piece> Read(const v1::ReadPartRequest& request) const;
   void Tick();
@@ -40,7 +40,7 @@ class DeletedSpaces final : private fleet::CopiesObserver {
   void Finish(GroupId group, const Status& status);
   std::uint64_t NowMs() const;
 
-  fleet::Fleet& fleet_;
+  fleet::SpaceManager& manager_;
   env::Disk& disk_;
   std::map<GroupId, coord::Space> closing_;  // a follower saves its copy when the row has left the table
   std::map<GroupId, Saving> saving_;

@@ -11,9 +11,9 @@ namespace {
 constexpr std::uint64_t kSpacesCacheShare = 4;
 constexpr std::uint64_t kSpacesBacklogShare = 8;
 
-fleet::FleetOptions FleetOptionsOf(FleetNode* node, const FleetNode::Parts& parts, const host::HostOptions& like,
+fleet::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::Parts& parts, const host::HostOptions& like,
                                    host::OpenEtcdFile open_etcd_file) {
-  fleet::FleetOptions options = fleet::OptionsForSpaces(like);
+  fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(like);
   options.machine.answer_bytes_max = parts.first_group.machine().answer_bytes_max();
   options.cache_bytes = parts.config.memory_bytes / kSpacesCacheShare;
   options.backlog_bytes = parts.config.memory_bytes / kSpacesBacklogShare;
@@ -25,23 +25,23 @@ fleet::FleetOptions FleetOptionsOf(FleetNode* node, const FleetNode::Parts& part
   options.lending.space_load /= kSanitizerSlowdown / 2;
 #endif
   options.open_etcd_file = std::move(open_etcd_file);
-  options.keep_last = [node](fleet::Copy& copy, fleet::Done done) { node->backups().KeepLast(copy, std::move(done)); };
+  options.keep_last = [node](fleet::Replica& replica, fleet::Done done) { node->backups().KeepLast(replica, std::move(done)); };
   return options;
 }
 
 }  // namespace
 
-FleetNode::FleetNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file)
+SpaceNode::SpaceNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file)
     : parts_(parts),
-      fleet_(FleetOptionsOf(this, parts, like, std::move(open_etcd_file)), parts.node, parts.store, parts.random,
+      manager_(MakeManagerOptions(this, parts, like, std::move(open_etcd_file)), parts.node, parts.store, parts.random,
              parts.first_group) {}
 
-Status FleetNode::Open() {
+Status SpaceNode::Open() {
   const std::uint64_t began_ns = parts_.node.clock.MonotonicNs();
-  RETURN_IF_ERROR(fleet_.copies().Open());
+  RETURN_IF_ERROR(manager_.replicas().Open());
   integrity_.RestoreQuarantines();
-  if (fleet_.copies().all().empty()) return Status::Ok();
-  LogInfo("copies of spaces that are open: " + std::to_string(fleet_.copies().all().size()) + ", in " +
+  if (manager_.replicas().all().empty()) return Status::Ok();
+  LogInfo("copies of spaces that are open: " + std::to_string(manager_.replicas().all().size()) + ", in " +
           std::to_string((parts_.node.clock.MonotonicNs() - began_ns) / 1'000'000) + " ms");
   return Status::Ok();
 }

@@ -15,7 +15,7 @@
 
 namespace quorate::server::spaces {
 
-class FleetNode {
+class SpaceNode {
  public:
   struct Parts {  // all outlive it
     const ServeConfig& config;
@@ -27,10 +27,10 @@ class FleetNode {
     std::function<void(const Status&)> restart;  // See IntegrityGuard.
   };
   // `like`: what group 1 was started with.
-  FleetNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file);
+  SpaceNode(const Parts& parts, const host::HostOptions& like, host::OpenEtcdFile open_etcd_file);
 
   Status Open();  // the copies that the log names; blocks
-  fleet::Fleet& fleet() { return fleet_; }
+  fleet::SpaceManager& manager() { return manager_; }
   fleet::Backends& backends() { return backends_; }
   fleet::Transactions& transactions() { return transactions_; }
   Backups& backups() { return *backups_; }
@@ -40,14 +40,14 @@ class FleetNode {
 
  private:
   const Parts parts_;
-  fleet::Fleet fleet_;
-  fleet::Backends backends_{fleet_};
-  fleet::Transactions transactions_{fleet_, backends_};
-  Overview overview_{fleet_};
-  IntegrityGuard integrity_{fleet_, parts_.restart};
-  LedgerScanner ledgers_{fleet_};
-  Service service_{parts_.config, fleet_};
-  const std::unique_ptr<Backups> backups_ = Backups::Make(fleet_, service_, transactions_);
+  fleet::SpaceManager manager_;
+  fleet::Backends backends_{manager_};
+  fleet::Transactions transactions_{manager_, backends_};
+  Overview overview_{manager_};
+  IntegrityGuard integrity_{manager_, parts_.restart};
+  LedgerScanner ledgers_{manager_};
+  Service service_{parts_.config, manager_};
+  const std::unique_ptr<Backups> backups_ = Backups::Make(manager_, service_, transactions_);
 };
 
 }  // namespace quorate::server::spaces

@@ -23,10 +23,10 @@ void VerifyRows(const std::shared_ptr<replica::SnapshotSource>& source, std::uin
 
 }  // namespace
 
-IntegrityGuard::IntegrityGuard(fleet::Fleet& fleet, std::function<void(const Status&)> restart)
-    : fleet_(fleet),
+IntegrityGuard::IntegrityGuard(fleet::SpaceManager& manager, std::function<void(const Status&)> restart)
+    : manager_(manager),
       restart_(std::move(restart)),
-      auditor_(site_, fleet_.copies(), VersionAndCommit(), std::bind_front(&IntegrityGuard::OnOutvoted, this)) {}
+      auditor_(site_, manager_.replicas(), VersionAndCommit(), std::bind_front(&IntegrityGuard::OnOutvoted, this)) {}
 
 void IntegrityGuard::RestoreQuarantines() {
   const auto restore = [this](GroupId group) {
@@ -35,8 +35,8 @@ void IntegrityGuard::RestoreQuarantines() {
       VerifyReplica(group);
     }
   };
-  restore(coord::kFleetGroup);
-  for (const auto& [group, copy] : fleet_.copies().all()) restore(group);
+  restore(coord::kSystemGroup);
+  for (const auto& [group, replica] : manager_.replicas().all()) restore(group);
 }
 
 void IntegrityGuard::OnOutvoted(GroupId group, const fleet::HashComparison& comparison) {
@@ -44,14 +44,14 @@ void IntegrityGuard::OnOutvoted(GroupId group, const fleet::HashComparison& comp
   const std::string why = Describe(comparison);
   const Status marked = keyspace_.MarkDiverged(group, ReplicaOf(group), why);
   Quarantine(group, why);
-  if (group == coord::kFleetGroup) return restart_(marked);
+  if (group == coord::kSystemGroup) return restart_(marked);
   if (!marked.ok()) LogError("the quarantine will not outlast a restart: " + marked.message());
   VerifyReplica(group);
 }
 
 // A start does not read large values, so only a full scan shows whether the replica fails its own checksums.
 void IntegrityGuard::VerifyReplica(GroupId group) {
-  auto& host = group == coord::kFleetGroup ? site_.first_group : fleet_.copies().Find(group)->host();
+  auto& host = group == coord::kSystemGroup ? site_.first_group : manager_.replicas().Find(group)->host();
   VerifyRows(host.machine().OpenSnapshot(), 0, {});
 }
 
@@ -59,26 +59,26 @@ void IntegrityGuard::Quarantine(GroupId group, std::string why) {
   LogError("the replica of space " + SpaceName(group) + " is quarantined and serves no client: " + why +
            ". Run quorate doctor for the next steps");
   reasons_[group] = std::move(why);
-  if (group == coord::kFleetGroup) return site_.first_group.group().Quarantine();
-  fleet_.copies().Withdraw(group, fleet::Copy::Withdrawal::kDiverged);
+  if (group == coord::kSystemGroup) return site_.first_group.group().Quarantine();
+  manager_.replicas().Withdraw(group, fleet::Replica::Withdrawal::kDiverged);
 }
 
 bool IntegrityGuard::IsQuarantined(GroupId group) const {
-  if (group == coord::kFleetGroup) return site_.first_group.group().quarantined();
-  const fleet::Copy* copy = fleet_.copies().Find(group);
-  return copy != nullptr && copy->withdrawal() == fleet::Copy::Withdrawal::kDiverged;
+  if (group == coord::kSystemGroup) return site_.first_group.group().quarantined();
+  const fleet::Replica* replica = manager_.replicas().Find(group);
+  return replica != nullptr && replica->withdrawal() == fleet::Replica::Withdrawal::kDiverged;
 }
 
 ReplicaId IntegrityGuard::ReplicaOf(GroupId group) const {
-  return group == coord::kFleetGroup ? site_.self : fleet_.copies().Find(group)->spec().self;
+  return group == coord::kSystemGroup ? site_.self : manager_.replicas().Find(group)->spec().self;
 }
 
 std::string IntegrityGuard::SpaceName(GroupId group) const {
-  return group == coord::kFleetGroup ? std::string(coord::kDefaultSpace) : fleet_.copies().Find(group)->spec().name;
+  return group == coord::kSystemGroup ? std::string(coord::kDefaultSpace) : manager_.replicas().Find(group)->spec().name;
 }
 
 std::string IntegrityGuard::Describe(const fleet::HashComparison& comparison) const {
-  const fleet::Nodes nodes = fleet_.keeper().nodes();
+  const fleet::Nodes nodes = manager_.repairer().nodes();
   std::vector<std::string> names;
   names.reserve(comparison.different.size());
   for (const ReplicaId node : comparison.different) names.push_back(NameOfNode(nodes, node));

@@ -26,7 +26,7 @@ class IntegrityGuard {
  public:
   // `restart` is called when the system group's replica was quarantined, with the result of writing its marker. The
   // node must then start again: that closes all client ports and verifies the keyspace.
-  IntegrityGuard(fleet::Fleet& fleet, std::function<void(const Status& marked)> restart);
+  IntegrityGuard(fleet::SpaceManager& manager, std::function<void(const Status& marked)> restart);
 
   // Quarantines the replicas that have a marker. REQUIRES that the replicas are open and serve nobody yet.
   void RestoreQuarantines();
@@ -43,8 +43,8 @@ class IntegrityGuard {
   std::string SpaceName(GroupId group) const;
   std::string Describe(const fleet::HashComparison& comparison) const;
 
-  fleet::Fleet& fleet_;
-  fleet::Site& site_ = fleet_.site();
+  fleet::SpaceManager& manager_;
+  fleet::Site& site_ = manager_.site();
   const std::function<void(const Status&)> restart_;
   Keyspace keyspace_{site_.node.disk};
   std::map<GroupId, std::string> reasons_;  // Of the quarantines. A group stays in here after its replica has ended.

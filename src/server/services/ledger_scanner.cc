@@ -14,10 +14,10 @@ constexpr std::size_t kProblemsReported = 10;
 }  // namespace
 
 void LedgerScanner::Tick() {
-  const std::uint64_t now_ns = fleet_.site().node.clock.MonotonicNs();
+  const std::uint64_t now_ns = manager_.site().node.clock.MonotonicNs();
   if (now_ns < next_scan_ns_) return;
   next_scan_ns_ = now_ns + kScanIntervalNs;
-  const auto& replicas = fleet_.copies().all();
+  const auto& replicas = manager_.replicas().all();
   std::erase_if(problems_, [&](const auto& problem) { return !replicas.contains(problem.first); });
   auto next = replicas.upper_bound(last_scanned_);
   for (std::size_t count = 0; count < kReplicasPerScan && next != replicas.end(); ++count, ++next) {
@@ -27,7 +27,7 @@ void LedgerScanner::Tick() {
   if (next == replicas.end()) last_scanned_ = {};
 }
 
-void LedgerScanner::Scan(fleet::Copy& replica) {
+void LedgerScanner::Scan(fleet::Replica& replica) {
   const auto record = [this, group = replica.spec().group, space = replica.spec().name](const std::string& database) {
     problems_.erase(group);
     if (database.empty()) return;
@@ -35,7 +35,7 @@ void LedgerScanner::Scan(fleet::Copy& replica) {
                        " has transactions with it, but no recovery; run quorate dtx recover --space " + space;
   };
   // The replica may run on a worker thread, so the result is posted back.
-  const auto post = [&main = fleet_.site().node.executor, record, alive = std::weak_ptr(alive_)](std::string database) {
+  const auto post = [&main = manager_.site().node.executor, record, alive = std::weak_ptr(alive_)](std::string database) {
     main.Post([record, alive, database = std::move(database)] {
       if (!alive.expired()) record(database);
     });

@@ -19,16 +19,16 @@ namespace quorate::server::spaces {
 
 class LedgerScanner {
  public:
-  explicit LedgerScanner(fleet::Fleet& fleet) : fleet_(fleet) {}
+  explicit LedgerScanner(fleet::SpaceManager& manager) : manager_(manager) {}
 
   void Tick();
   // Returns lines of the form "DATABASE: problem", for at most ten spaces.
   std::vector<std::string> Problems() const;
 
  private:
-  void Scan(fleet::Copy& replica);
+  void Scan(fleet::Replica& replica);
 
-  fleet::Fleet& fleet_;
+  fleet::SpaceManager& manager_;
   std::uint64_t next_scan_ns_ = 0;
   GroupId last_scanned_;
   std::map<GroupId, std::string> problems_;

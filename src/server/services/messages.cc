@@ -39,7 +39,7 @@ v1::SpaceRequest SettingsOf(const coord::Space& space) {
   v1::SpaceRequest settings;
   settings.set_name(space.name);
   settings.set_protocol(std::string(consensus::ProtocolName(space.protocol)));
-  settings.set_copies(space.copies);
+  settings.set_copies(space.replica_count);
   std::string& nodes = *settings.mutable_nodes();
   for (const std::string& node : space.nodes) nodes.append(nodes.empty() ? "" : ",").append(node);
   settings.set_across_zones(space.across_zones);
@@ -51,14 +51,14 @@ v1::SpaceRequest SettingsOf(const coord::Space& space) {
   return settings;
 }
 
-const fleet::CopyReport* ReportOfCopy(const fleet::Reports& reports, GroupId group, ReplicaId copy) {
+const fleet::ReplicaReport* FindReplicaReport(const fleet::Reports& reports, GroupId group, ReplicaId replica) {
   const auto of_space = reports.find(group);
   if (of_space == reports.end()) return nullptr;
-  const auto found = std::ranges::find(of_space->second, copy, &fleet::CopyReport::copy);
+  const auto found = std::ranges::find(of_space->second, replica, &fleet::ReplicaReport::replica);
   return found == of_space->second.end() ? nullptr : &*found;
 }
 
-const char* RoleOfCopy(const fleet::CopyReport* report, const fleet::NodeFacts* node, bool wanted, bool leads) {
+const char* RoleOfReplica(const fleet::ReplicaReport* report, const fleet::NodeFacts* node, bool wanted, bool leads) {
   if (leads) return "leader";
   if (!wanted) return "leaving";
   if (report == nullptr) return node != nullptr && node->heard ? "arriving" : "unreachable";
@@ -72,11 +72,11 @@ bool WaitsToMove(coord::Space space, fleet::Nodes nodes) {
 }
 
 const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, bool led, std::size_t voting) {
-  if (space.phase == coord::Space::Phase::kPlanted) return "restoring";
+  if (space.phase == coord::Space::Phase::kRestoring) return "restoring";
   if (space.phase != coord::Space::Phase::kServing) return "deleting";
   if (!led) return "leaderless";
   if (space.moving()) return "moving";
-  if (voting < space.copies) return "degraded";
+  if (voting < space.replica_count) return "degraded";
   return WaitsToMove(space, nodes) ? "moving" : "serving";
 }
 
@@ -92,7 +92,7 @@ Status TakeSettings(const v1::SpaceRequest& asked, coord::Space& space) {
   if (asked.quota_bytes() < 0) return Status::InvalidArgument("quorate: a quota is not negative; 0 is none");
   const std::vector<std::string_view> nodes = SplitList(asked.nodes());
   if (asked.has_nodes()) space.nodes.assign(nodes.begin(), nodes.end());
-  if (asked.copies() != 0) space.copies = asked.copies();
+  if (asked.copies() != 0) space.replica_count = asked.copies();
   if (asked.has_across_zones()) space.across_zones = asked.across_zones();
   if (asked.has_quota_bytes()) space.quota_bytes = asked.quota_bytes();
   if (asked.has_listen()) RETURN_IF_ERROR(TakePorts(Wire::kEtcd, asked.listen(), space));
@@ -102,8 +102,8 @@ Status TakeSettings(const v1::SpaceRequest& asked, coord::Space& space) {
   return Status::Ok();
 }
 
-std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_copy) {
-  const fleet::NodeFacts* node = fleet::FindNode(nodes, node_or_copy);
+std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_replica) {
+  const fleet::NodeFacts* node = fleet::FindNode(nodes, node_or_replica);
   return node == nullptr ? "(removed)" : node->name;
 }
 
@@ -113,26 +113,26 @@ v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const
   info.set_id(space.group.value);
   info.set_created_unix_ms(space.created_ms);
   ReplicaId leader;
-  if (const fleet::CopyReport* foremost = fleet::Foremost(reports, space.group)) {
-    if (foremost->leads) leader = foremost->copy;
+  if (const fleet::ReplicaReport* foremost = fleet::Foremost(reports, space.group)) {
+    if (foremost->leads) leader = foremost->replica;
     info.set_size_bytes(foremost->size_bytes);
     info.set_revision(foremost->revision);
     info.set_alarmed(foremost->alarmed);
   }
   if (leader) info.set_leader(NameOfNode(nodes, leader));
-  std::vector<ReplicaId> copies = space.placed();
-  std::ranges::sort(copies, {}, [&](ReplicaId copy) { return NameOfNode(nodes, copy); });
+  std::vector<ReplicaId> replicas = space.placed();
+  std::ranges::sort(replicas, {}, [&](ReplicaId replica) { return NameOfNode(nodes, replica); });
   std::size_t voting = 0;
-  for (const ReplicaId id : copies) {
-    const fleet::CopyReport* report = ReportOfCopy(reports, space.group, id);
-    v1::SpaceInfo::Copy& copy = *info.add_copies();
-    copy.set_node(NameOfNode(nodes, id));
-    copy.set_role(
-        RoleOfCopy(report, fleet::FindNode(nodes, id), std::ranges::binary_search(space.wanted, id), id == leader));
+  for (const ReplicaId id : replicas) {
+    const fleet::ReplicaReport* report = FindReplicaReport(reports, space.group, id);
+    v1::SpaceInfo::Copy& replica = *info.add_copies();
+    replica.set_node(NameOfNode(nodes, id));
+    replica.set_role(
+        RoleOfReplica(report, fleet::FindNode(nodes, id), std::ranges::binary_search(space.wanted, id), id == leader));
     if (report == nullptr) continue;
-    copy.set_asleep(report->asleep);
-    copy.set_applied(report->applied.value);
-    copy.set_trouble(report->trouble);
+    replica.set_asleep(report->asleep);
+    replica.set_applied(report->applied.value);
+    replica.set_trouble(report->trouble);
     info.set_load(std::max(info.load(), report->load));
     voting += report->votes ? 1 : 0;
   }
@@ -156,9 +156,9 @@ v1::ListSpacesResponse ListOf(const coord::SpaceTable& table, const fleet::Nodes
     node.set_zone(facts.zone);
     node.set_state(StateOfNode(facts));
     for (const auto& [group, space] : table.all()) {
-      const ReplicaId copy = coord::CopyOn(facts.id, space.placed());
-      if (copy) node.set_copies(node.copies() + 1);
-      const fleet::CopyReport* report = ReportOfCopy(reports, group, copy);
+      const ReplicaId replica = coord::ReplicaOnNode(facts.id, space.placed());
+      if (replica) node.set_copies(node.copies() + 1);
+      const fleet::ReplicaReport* report = FindReplicaReport(reports, group, replica);
       if (report == nullptr) continue;
       node.set_leaders(node.leaders() + (report->leads ? 1 : 0));
       node.set_size_bytes(node.size_bytes() + report->size_bytes);

@@ -14,6 +14,6 @@ Status TakeSettings(const v1::SpaceRequest& asked, coord::Space& space);
 
 v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports);
 v1::ListSpacesResponse ListOf(const coord::SpaceTable& table, const fleet::Nodes& nodes, const fleet::Reports& reports);
-std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_copy);
+std::string NameOfNode(const fleet::Nodes& nodes, ReplicaId node_or_replica);
 
 }  // namespace quorate::server::spaces

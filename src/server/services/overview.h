@@ -11,7 +11,7 @@
 #include "monitor/health/finding.h"
 
 namespace quorate::fleet {
-class Fleet;
+class SpaceManager;
 }
 namespace quorate::v1 {
 class ListSpacesResponse;
@@ -23,7 +23,7 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
 
 class Overview {
  public:
-  explicit Overview(fleet::Fleet& fleet) : fleet_(fleet) {}
+  explicit Overview(fleet::SpaceManager& manager) : manager_(manager) {}
 
   // Of this node's copies. `by_name`: the busiest have series of their own.
   std::string Metrics(bool by_name) const;
@@ -31,7 +31,7 @@ class Overview {
   const health::Findings& Findings();
 
  private:
-  fleet::Fleet& fleet_;
+  fleet::SpaceManager& manager_;
   health::Findings findings_;
   std::uint64_t asked_ns_ = 0;
 };

@@ -16,14 +16,14 @@ Status NotPinned() {
 }  // namespace
 
 std::shared_ptr<const void> Pins::KeepAtHome(GroupId group) const {
-  const fleet::Copy* copy = fleet_.copies().Find(group);
-  return copy == nullptr ? nullptr : copy->strand().Keep();
+  const fleet::Replica* replica = manager_.replicas().Find(group);
+  return replica == nullptr ? nullptr : replica->strand().Keep();
 }
 
 host::GroupHost* Pins::HostOf(GroupId group) const {
-  if (group == coord::kFleetGroup) return &fleet_.site().first_group;
-  const fleet::Copy* copy = fleet_.copies().Find(group);
-  return copy == nullptr ? nullptr : &copy->host();
+  if (group == coord::kSystemGroup) return &manager_.site().first_group;
+  const fleet::Replica* replica = manager_.replicas().Find(group);
+  return replica == nullptr ? nullptr : &replica->host();
 }
 
 void Pins::Pin(const v1::BackupPart& part, fleet::Done done) {
@@ -43,8 +43,8 @@ Status Pins::PinNow(const v1::BackupPart& part) {
   const GroupId group(part.space_id());
   std::shared_ptr<const void> at_home = KeepAtHome(group);
   host::GroupHost* host = HostOf(group);
-  const coord::Space* row = fleet_.site().table().Find(group);
-  const bool named = row != nullptr ? row->name == part.name() : group == coord::kFleetGroup;
+  const coord::Space* row = manager_.site().table().Find(group);
+  const bool named = row != nullptr ? row->name == part.name() : group == coord::kSystemGroup;
   if (host == nullptr || !named) return Status::NotFound("no copy of it runs there");
   std::erase_if(backups_, [](const auto& backup) { return backup.second.parts.empty(); });
   if (!backups_.contains(part.pin()) && backups_.size() >= kBackupsMax) {
@@ -52,7 +52,7 @@ Status Pins::PinNow(const v1::BackupPart& part) {
   }
   Result<std::unique_ptr<PartStream>> stream =
       PartStream::Open(*host, {row != nullptr ? std::optional(*row) : std::nullopt, part.parts_behind()},
-                       part.with_log() && row != nullptr ? &fleet_.site().node.log : nullptr);
+                       part.with_log() && row != nullptr ? &manager_.site().node.log : nullptr);
   if (!stream.ok()) return stream.status();
   backups_[part.pin()].parts[group] = {std::move(at_home), *std::move(stream)};
   Keep(part.pin());
@@ -71,7 +71,7 @@ void Pins::Read(const v1::ReadPartRequest& request, PartStream::Given done) {
     if (piece.ok() && !piece->last) {
       held.offset += piece->bytes.size();
     } else {  // it must not go while it is calling
-      fleet_.site().node.executor.Post([read = std::make_shared<Held>(std::move(held))] {});
+      manager_.site().node.executor.Post([read = std::make_shared<Held>(std::move(held))] {});
       parts.erase(group);
     }
     reader(std::move(piece));
@@ -79,18 +79,18 @@ void Pins::Read(const v1::ReadPartRequest& request, PartStream::Given done) {
 }
 
 void Pins::Keep(std::uint64_t pin) {
-  if (backups_.contains(pin)) backups_.at(pin).until_ns = fleet_.site().now_ns() + kPinnedNs;
+  if (backups_.contains(pin)) backups_.at(pin).until_ns = manager_.site().now_ns() + kPinnedNs;
 }
 
-void Pins::OnCopyEnds(fleet::Copy& copy) {
+void Pins::OnReplicaStopping(fleet::Replica& replica) {
   for (auto& [pin, backup] : backups_) {
-    const auto held = backup.parts.extract(copy.spec().group);
+    const auto held = backup.parts.extract(replica.spec().group);
     if (held && held.mapped().reader) held.mapped().reader(NotPinned());
   }
 }
 
 void Pins::Tick() {
-  std::erase_if(backups_, [this](const auto& backup) { return backup.second.until_ns <= fleet_.site().now_ns(); });
+  std::erase_if(backups_, [this](const auto& backup) { return backup.second.until_ns <= manager_.site().now_ns(); });
 }
 
 }  // namespace quorate::server::spaces

@@ -14,10 +14,10 @@
 
 namespace quorate::server::spaces {
 
-class Pins final : private fleet::CopiesObserver {
+class Pins final : private fleet::ReplicaSetObserver {
  public:
-  explicit Pins(fleet::Fleet& fleet) : fleet_(fleet) { fleet_.copies().Observe(this); }
-  ~Pins() override { fleet_.copies().StopObserving(this); }
+  explicit Pins(fleet::SpaceManager& manager) : manager_(manager) { manager_.replicas().Observe(this); }
+  ~Pins() override { manager_.replicas().StopObserving(this); }
   Pins(const Pins&) = delete;
   Pins& operator=(const Pins&) = delete;
 
@@ -40,12 +40,12 @@ class Pins final : private fleet::CopiesObserver {
     std::map<GroupId, Held> parts;
   };
 
-  void OnCopyEnds(fleet::Copy& copy) override;
+  void OnReplicaStopping(fleet::Replica& replica) override;
   std::shared_ptr<const void> KeepAtHome(GroupId group) const;
   host::GroupHost* HostOf(GroupId group) const;
   Status PinNow(const v1::BackupPart& part);
 
-  fleet::Fleet& fleet_;
+  fleet::SpaceManager& manager_;
   std::map<std::uint64_t, Backup> backups_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -10,7 +10,7 @@
 namespace quorate::server::spaces {
 namespace {
 
-Status ChangePolicy(const v1::FleetPolicyRequest& asked, coord::FleetPolicy& policy, const fleet::Nodes& nodes) {
+Status ChangePolicy(const v1::FleetPolicyRequest& asked, coord::PlacementPolicy& policy, const fleet::Nodes& nodes) {
   constexpr std::uint32_t kMovesMax = 1'000;
   if (asked.has_replace_after_ms()) policy.replace_after_ms = asked.replace_after_ms();
   if (asked.has_moves_at_once()) policy.moves_at_once = asked.moves_at_once();
@@ -28,7 +28,7 @@ Status ChangePolicy(const v1::FleetPolicyRequest& asked, coord::FleetPolicy& pol
 
 }  // namespace
 
-Service::Service(const ServeConfig& config, fleet::Fleet& fleet) : config_(config), fleet_(fleet) {
+Service::Service(const ServeConfig& config, fleet::SpaceManager& manager) : config_(config), manager_(manager) {
   Serve("Spaces/Create", &Service::Create);
   Serve("Spaces/Update", &Service::Update);
   Serve("Spaces/Delete", &Service::Delete);
@@ -41,7 +41,7 @@ Service::Service(const ServeConfig& config, fleet::Fleet& fleet) : config_(confi
 
 template <class Request>
 void Service::Serve(const char* method, void (Service::*answer)(const Request&, const Answer&)) {
-  fleet_.site().first_group.backend().ServeCalls(
+  manager_.site().first_group.backend().ServeCalls(
       method, [this, answer](const coord::RequestContext&, const std::string& encoded, const Answer& done) {
         Request request;
         if (!request.ParseFromString(encoded))
@@ -67,9 +67,9 @@ fleet::Done Service::ThenShow(std::string name, Answer answer) {
     if (!status.ok()) return answer(status);
     const coord::Space* space = table().Named(name);
     if (space == nullptr) return answer(std::string());
-    fleet_.census().Take(space->group, [this, answer, row = *space](const fleet::Reports& reports) {
+    manager_.status_collector().Take(space->group, [this, answer, row = *space](const fleet::Reports& reports) {
       v1::SpaceResponse response;
-      *response.mutable_space() = InfoOf(row, fleet_.keeper().nodes(), reports);
+      *response.mutable_space() = InfoOf(row, manager_.repairer().nodes(), reports);
       answer(response.SerializeAsString());
     });
   };
@@ -79,7 +79,7 @@ void Service::Create(const v1::SpaceRequest& request, const Answer& answer) {
   Result<coord::Space> space = NewSpace(request);
   if (!space.ok()) return answer(space.status());
   if (const Status free = CheckNotOwnPorts(config_, space->ports); !free.ok()) return answer(free);
-  fleet_.admin().Create(*std::move(space), [show = ThenShow(request.name(), answer)](const Result<GroupId>& made) {
+  manager_.admin().Create(*std::move(space), [show = ThenShow(request.name(), answer)](const Result<GroupId>& made) {
     show(made.status());
   });
 }
@@ -94,20 +94,20 @@ void Service::Update(const v1::SpaceRequest& request, const Answer& answer) {
     }
     return TakeSettings(request, space);
   };
-  fleet_.admin().Update(request.name(), change, ThenShow(request.name(), answer));
+  manager_.admin().Update(request.name(), change, ThenShow(request.name(), answer));
 }
 
 void Service::Delete(const v1::DeleteSpaceRequest& request, const Answer& answer) {
   if (request.confirm() != request.name()) {
     return answer(Status::InvalidArgument("quorate: nothing was deleted: it is confirmed by the space's name"));
   }
-  fleet_.admin().Delete(request.name(), request.force(), ThenShow(request.name(), answer));
+  manager_.admin().Delete(request.name(), request.force(), ThenShow(request.name(), answer));
 }
 
 void Service::Move(const v1::SpaceMove& request, const Answer& answer) {
   if (request.leader())
-    return fleet_.admin().MoveLeader(request.name(), request.to(), ThenShow(request.name(), answer));
-  fleet_.admin().MoveCopy(request.name(), request.from(), request.to(), ThenShow(request.name(), answer));
+    return manager_.admin().MoveLeader(request.name(), request.to(), ThenShow(request.name(), answer));
+  manager_.admin().MoveReplica(request.name(), request.from(), request.to(), ThenShow(request.name(), answer));
 }
 
 void Service::SetPolicy(const v1::FleetPolicyRequest& request, const Answer& answer) {
@@ -119,36 +119,36 @@ void Service::SetPolicy(const v1::FleetPolicyRequest& request, const Answer& ans
   };
   const fleet::Done drain = [this, request, list](const Status& status) {
     if (!status.ok() || !request.has_drain()) return list(status);
-    const Result<fleet::NodeFacts> node = fleet::NodeNamed(fleet_.keeper().nodes(), request.node());
-    node.ok() ? fleet_.admin().Drain(node->id, request.drain(), list) : list(node.status());
+    const Result<fleet::NodeFacts> node = fleet::NodeNamed(manager_.repairer().nodes(), request.node());
+    node.ok() ? manager_.admin().Drain(node->id, request.drain(), list) : list(node.status());
   };
-  fleet_.admin().SetPolicy(std::bind_front(ChangePolicy, request), drain);
+  manager_.admin().SetPolicy(std::bind_front(ChangePolicy, request), drain);
 }
 
 void Service::Describe(const v1::SpaceRequest& request, const Answer& answer) {
   const auto find = [this, name = request.name()](const fleet::Done& found) {
-    found(fleet_.admin().Row(name).status());
+    found(manager_.admin().Row(name).status());
   };
-  fleet_.admin().OnTable(find, ThenShow(request.name(), answer));
+  manager_.admin().OnTable(find, ThenShow(request.name(), answer));
 }
 
 void Service::Survey(bool serializable, const Answer& answer, std::function<std::string(const fleet::Reports&)> tell) {
   const fleet::Done take = [this, answer, tell = std::move(tell)](const Status& passed) {
     if (!passed.ok()) return answer(passed);
-    fleet_.census().Take({}, [answer, tell](const fleet::Reports& reports) { answer(tell(reports)); });
+    manager_.status_collector().Take({}, [answer, tell](const fleet::Reports& reports) { answer(tell(reports)); });
   };
-  serializable ? take({}) : fleet_.site().first_group.backend().ReadBarrier({}, take);
+  serializable ? take({}) : manager_.site().first_group.backend().ReadBarrier({}, take);
 }
 
 void Service::List(const v1::ListSpacesRequest& request, const Answer& answer) {
   Survey(request.serializable(), answer, [this](const fleet::Reports& reports) {
-    return ListOf(table(), fleet_.keeper().nodes(), reports).SerializeAsString();
+    return ListOf(table(), manager_.repairer().nodes(), reports).SerializeAsString();
   });
 }
 
 void Service::Balance(const v1::ListSpacesRequest& request, const Answer& answer) {
   Survey(request.serializable(), answer, [this](const fleet::Reports& reports) {
-    const fleet::Nodes nodes = fleet_.keeper().nodes();
+    const fleet::Nodes nodes = manager_.repairer().nodes();
     v1::BalanceResponse response;
     for (const fleet::PlannedMove& planned : fleet::PlanBalance(table().all(), nodes, reports)) {
       v1::SpaceMove& move = *response.add_moves();

@@ -21,7 +21,7 @@ namespace quorate::server::spaces {
 
 class Service {
  public:
-  Service(const ServeConfig& config, fleet::Fleet& fleet);
+  Service(const ServeConfig& config, fleet::SpaceManager& manager);
 
   // What `asked` says of a new space, with this member's defaults for the rest.
   Result<coord::Space> NewSpace(const v1::SpaceRequest& asked) const;
@@ -42,10 +42,10 @@ class Service {
 
   fleet::Done ThenShow(std::string name, Answer answer);
   void Survey(bool serializable, const Answer& answer, std::function<std::string(const fleet::Reports&)> tell);
-  const coord::SpaceTable& table() const { return fleet_.site().table(); }
+  const coord::SpaceTable& table() const { return manager_.site().table(); }
 
   const ServeConfig& config_;
-  fleet::Fleet& fleet_;
+  fleet::SpaceManager& manager_;
 };
 
 }  // namespace quorate::server::spaces

@@ -11,9 +11,9 @@ namespace {
 constexpr std::int64_t kFirstElectionMs = 3'000;
 constexpr std::size_t kSpacesNamed = 5;
 
-bool HasCopyThatIs(const v1::SpaceInfo& space, std::string_view role) {
+bool HasReplicaWithRole(const v1::SpaceInfo& space, std::string_view role) {
   return std::any_of(space.copies().begin(), space.copies().end(),
-                     [role](const auto& copy) { return copy.role() == role; });
+                     [role](const auto& replica) { return replica.role() == role; });
 }
 
 struct Ailment {
@@ -33,10 +33,10 @@ constexpr Ailment kAilments[] = {
      "quorate space describe "},
     {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.alarmed(); }, "an alarm refuses writes",
      "Compact it, or raise its quota with quorate space update; then", "quorate alarm disarm --space "},
-    {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasCopyThatIs(space, "broken"); },
+    {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasReplicaWithRole(space, "broken"); },
      "a copy does not open, or has diverged", "A damaged one is made anew if the others are a majority; see why",
      "quorate space describe "},
-    {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasCopyThatIs(space, "unreachable"); },
+    {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasReplicaWithRole(space, "unreachable"); },
      "a copy is missing", "Start its node, or add one that can take the copy", "quorate space describe "},
     {health::Severity::kWarning,
      [](const v1::SpaceInfo& space) {

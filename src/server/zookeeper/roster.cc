@@ -45,7 +45,7 @@ Roster::Servers Roster::Now(const ServerLines& preferred) const {
   std::vector<coord::MemberInfo> members = around_.host.backend().members();
   std::stable_sort(members.begin(), members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
   Servers now;
-  const auto seat = [&](const coord::MemberInfo& member, ServerId id, ServerLine line) {
+  const auto assign = [&](const coord::MemberInfo& member, ServerId id, ServerLine line) {
     if (now.IdOf(member.id) || now.members.contains(id)) return;
     env::HostPort peer = PeerAddressOf(member);
     if (peer.port > settings_.peer_port_offset) peer.port -= static_cast<std::uint16_t>(settings_.peer_port_offset);
@@ -58,17 +58,17 @@ Roster::Servers Roster::Now(const ServerLines& preferred) const {
   for (const ServerLines& lines : {preferred, Read().lines, settings_.servers}) {
     for (const coord::MemberInfo& member : members) {
       for (const auto& [id, line] : lines) {
-        if (settings_.PeerOf(line) == PeerAddressOf(member)) seat(member, id, line);
+        if (settings_.PeerOf(line) == PeerAddressOf(member)) assign(member, id, line);
       }
     }
   }
   std::erase_if(members, [](const coord::MemberInfo& member) { return member.name.empty(); });
   for (const coord::MemberInfo& member : members) {
     const std::optional<ServerId> id = ParseServerId(member.name.substr(1));
-    if (id && MemberNameOf(*id) == member.name) seat(member, *id, known[*id]);
+    if (id && MemberNameOf(*id) == member.name) assign(member, *id, known[*id]);
   }
   for (const coord::MemberInfo& member : members) {
-    for (ServerId id = 1; !now.IdOf(member.id); ++id) seat(member, id, {});
+    for (ServerId id = 1; !now.IdOf(member.id); ++id) assign(member, id, {});
   }
   return now;
 }

@@ -7,7 +7,7 @@
 namespace quorate::sim {
 namespace {
 
-std::vector<SeededBug> BugsOfCopies() {
+std::vector<SeededBug> ReplicaBugs() {
   return {
       {"fleet_copy_returns_under_its_id",
        "after a start, copies follow the table as it is executed again",
@@ -92,7 +92,7 @@ std::vector<SeededBug> BugsOfCrossings() {
 }  // namespace
 
 std::vector<SeededBug> FleetBugs() {
-  std::vector<SeededBug> bugs = BugsOfCopies();
+  std::vector<SeededBug> bugs = ReplicaBugs();
   for (SeededBug& bug : BugsOfCrossings()) bugs.push_back(std::move(bug));
   return bugs;
 }

@@ -126,8 +126,8 @@ coord::CommandOutcome Model::Run(const Body& body) {
   return response.ok() ? Good(*response) : Refused(response.status().code());
 }
 
-coord::CommandOutcome Model::Run(const coord::FollowFleet& follow) {
-  closed_ = closed_ || coord::CharterIn(follow.row).value().closed;
+coord::CommandOutcome Model::Run(const coord::SetDesiredConfig& follow) {
+  closed_ = closed_ || coord::DecodeDesiredConfigRow(follow.row).value().closed;
   return {};
 }
 

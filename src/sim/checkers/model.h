@@ -111,7 +111,7 @@ class Model {
     return {};  // sim/fleet judges these by what follows from them
   }
 
-  coord::CommandOutcome Run(const coord::FollowFleet& follow);
+  coord::CommandOutcome Run(const coord::SetDesiredConfig& follow);
 
   // By the locks, for the command that runs.
   bool MayWrite(const std::string& key, const std::string& end = {}) const {

@@ -23,15 +23,15 @@ void SpaceMonitors::OnTable(const coord::SpaceTable& table) {
       space.monitor->Report("placement", "the table goes back to generation " + std::to_string(row.generation));
     }
     space.row = row;
-    space.fewest = std::min<std::size_t>(space.fewest, row.copies);
+    space.fewest = std::min<std::size_t>(space.fewest, row.replica_count);
   }
   for (auto& [group, space] : spaces_) space.listed = table.Find(group) != nullptr;
 }
 
 void SpaceMonitors::OnFirstExecuted(GroupId group, const coord::Machine& machine) {
-  if (group == coord::kFleetGroup) return OnTable(machine.spaces());
+  if (group == coord::kSystemGroup) return OnTable(machine.spaces());
   Watched& space = spaces_.at(group);
-  const std::uint64_t generation = machine.spaces().charter().generation;
+  const std::uint64_t generation = machine.spaces().desired_config().generation;
   if (generation < std::exchange(space.followed, generation)) {
     space.monitor->Report("placement", "its charter goes back to generation " + std::to_string(generation));
   }
@@ -48,26 +48,26 @@ void SpaceMonitors::OnFirstExecuted(GroupId group, const coord::Machine& machine
 }
 
 bool SpaceMonitors::OnSent(ReplicaId from, ReplicaId to, const Bytes& frame) {
-  if (replica::GroupOfPeerMessage(frame.view()) == coord::kFleetGroup) return false;
-  const std::string head = fleet::Router::Frame(fleet::Channel::kCopies).str();
+  if (replica::GroupOfPeerMessage(frame.view()) == coord::kSystemGroup) return false;
+  const std::string head = fleet::Router::Frame(fleet::Channel::kReplicas).str();
   if (!frame.view().starts_with(head)) return true;
-  const fleet::CopyFrame sent =
-      fleet::DecodeCopyFrame(from, to, frame.SliceOf(frame.view().substr(head.size()))).value();
+  const fleet::ReplicaFrame sent =
+      fleet::DecodeReplicaFrame(from, to, frame.SliceOf(frame.view().substr(head.size()))).value();
   const replica::PeerMessage message = replica::DecodePeerMessage(sent.group, sent.inner).value();
-  Of(sent.group).OnSent(sent.from, sent.to, replica::EncodePeerMessage(coord::kFleetGroup, message));
+  Of(sent.group).OnSent(sent.from, sent.to, replica::EncodePeerMessage(coord::kSystemGroup, message));
   return true;
 }
 
-void SpaceMonitors::OnBegins(GroupId group, ReplicaId copy) {
-  if (!spaces_.at(group).ended.contains(copy)) return;
-  Of(group).Report("placement", "copy " + std::to_string(copy.value) + " begins again, without what it has promised");
+void SpaceMonitors::OnBegins(GroupId group, ReplicaId replica) {
+  if (!spaces_.at(group).ended.contains(replica)) return;
+  Of(group).Report("placement", "copy " + std::to_string(replica.value) + " begins again, without what it has promised");
 }
 
-void SpaceMonitors::OnEnded(GroupId group, ReplicaId copy) {
+void SpaceMonitors::OnEnded(GroupId group, ReplicaId replica) {
   Watched& space = spaces_.at(group);
-  space.ended.insert(copy);
-  if (!space.serves() || !consensus::IsVoter(space.monitor->members(), copy)) return;
-  space.monitor->Report("placement", "copy " + std::to_string(copy.value) + " is dropped while it votes");
+  space.ended.insert(replica);
+  if (!space.serves() || !consensus::IsVoter(space.monitor->members(), replica)) return;
+  space.monitor->Report("placement", "copy " + std::to_string(replica.value) + " is dropped while it votes");
 }
 
 }  // namespace quorate::sim

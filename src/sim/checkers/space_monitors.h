@@ -33,18 +33,18 @@ class SpaceMonitors {
   SpaceMonitors(TraceHash& trace, Monitor& first_group) : trace_(trace), first_group_(first_group) {}
 
   // Where there is one, it sees what all groups apply, and sim/model sees the system group only.
-  std::function<void(GroupId, ReplicaId copy, const consensus::Entry&, const coord::Machine&,
+  std::function<void(GroupId, ReplicaId replica, const consensus::Entry&, const coord::Machine&,
                      const coord::CommandOutcome&)>
       judge;
 
   const std::map<GroupId, Watched>& all() const { return spaces_; }
-  Monitor& Of(GroupId group) { return group == coord::kFleetGroup ? first_group_ : *spaces_.at(group).monitor; }
+  Monitor& Of(GroupId group) { return group == coord::kSystemGroup ? first_group_ : *spaces_.at(group).monitor; }
 
   void OnFirstExecuted(GroupId group, const coord::Machine& machine);  // an entry, by any member
   bool OnSent(ReplicaId from, ReplicaId to, const Bytes& frame);       // false: it is group 1's
-  void OnBegins(GroupId group, ReplicaId copy);
-  void OnLoaded(GroupId group, ReplicaId copy) { spaces_.at(group).loaded.insert(copy); }  // it has a state
-  void OnEnded(GroupId group, ReplicaId copy);
+  void OnBegins(GroupId group, ReplicaId replica);
+  void OnLoaded(GroupId group, ReplicaId replica) { spaces_.at(group).loaded.insert(replica); }  // it has a state
+  void OnEnded(GroupId group, ReplicaId replica);
 
  private:
   void OnTable(const coord::SpaceTable& table);

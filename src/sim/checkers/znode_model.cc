@@ -197,8 +197,8 @@ void ZnodeModel::CountChild(const std::string& path, bool comes) {
 }
 
 ZnodeModel::Node& ZnodeModel::Change(const std::string& path) {
-  Node copy = *At(path, next());
-  return versions_[path][next()].emplace(std::move(copy));
+  Node node = *At(path, next());
+  return versions_[path][next()].emplace(std::move(node));
 }
 
 void ZnodeModel::Commit() {

@@ -10,20 +10,20 @@
 
 namespace quorate::sim {
 
-FleetLife::FleetLife(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
+SpaceRuntime::SpaceRuntime(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
                      store::MemoryEngineHooks hooks)
     : parts_(parts),
       store_(parts.storages, parts.node.executor, std::move(hooks)),
-      fleet_(Options(like, storage), parts.node, store_, parts.random, parts.first_group) {
-  fleet_.copies().Observe(this);
+      manager_(Options(like, storage), parts.node, store_, parts.random, parts.first_group) {
+  manager_.replicas().Observe(this);
   std::vector<env::Executor*> reactors(parts.reactors);
   for (env::Executor*& reactor : reactors) reactor = &reactors_.emplace_back(parts.node.executor, parts.random.Next());
   backends_.LendTo(std::move(reactors));
 }
 
-fleet::FleetOptions FleetLife::Options(const host::HostOptions& like, const StorageOptions& storage) {
+fleet::SpaceManagerOptions SpaceRuntime::Options(const host::HostOptions& like, const StorageOptions& storage) {
   constexpr std::uint64_t kBatchesOfBacklog = 4;
-  fleet::FleetOptions options = fleet::OptionsForSpaces(like);
+  fleet::SpaceManagerOptions options = fleet::OptionsForSpaces(like);
   options.host.group.core.alpha = 16;  // each change of Paxos's members fills so many slots
   options.machine.buffer.batch_bytes = storage.machine.buffer.batch_bytes;
   options.machine.buffer.batch_records = storage.machine.buffer.batch_records;
@@ -31,7 +31,7 @@ fleet::FleetOptions FleetLife::Options(const host::HostOptions& like, const Stor
   options.cache_bytes = storage.machine.memory_bytes;
   options.has_reactors = parts_.reactors != 0;
   options.lending = {.node_load = 0, .space_load = 4, .share_percent = 100, .rest_ticks = 1};  // clients are few here
-  options.observe = [this](const fleet::CopySpec& spec, coord::Machine& machine) {
+  options.observe = [this](const fleet::ReplicaSpec& spec, coord::Machine& machine) {
     Monitor& monitor = parts_.monitor.spaces().Of(spec.group);
     const store::MemoryStorage& rows = parts_.storages[spec.group];
     if (open_ && machine.applied()) monitor.Report("placement", "a new copy finds the rows of a former one");
@@ -41,33 +41,33 @@ fleet::FleetOptions FleetLife::Options(const host::HostOptions& like, const Stor
   return options;
 }
 
-Status FleetLife::Open(bool whole) {
-  RETURN_IF_ERROR(fleet_.copies().Open());
+Status SpaceRuntime::Open(bool whole) {
+  RETURN_IF_ERROR(manager_.replicas().Open());
   open_ = true;
-  for (const auto& [group, copy] : fleet_.copies().all()) {
-    if (whole) CheckNothingReleasedTooEarly(*copy);
+  for (const auto& [group, replica] : manager_.replicas().all()) {
+    if (whole) CheckNothingReleasedTooEarly(*replica);
   }
-  return fleet_.copies().broken().empty() ? Status() : fleet_.copies().broken().begin()->second.why;
+  return manager_.replicas().broken().empty() ? Status() : manager_.replicas().broken().begin()->second.why;
 }
 
-void FleetLife::CheckNothingReleasedTooEarly(const fleet::Copy& copy) const {
-  const GroupId group = copy.spec().group;
-  if (copy.host().group().status().log_first.Prev() <= copy.host().machine().applied()) return;
+void SpaceRuntime::CheckNothingReleasedTooEarly(const fleet::Replica& local_replica) const {
+  const GroupId group = local_replica.spec().group;
+  if (local_replica.host().group().status().log_first.Prev() <= local_replica.host().machine().applied()) return;
   if (!replica::ListSnapshots(parts_.node.disk, group).empty() ||
       !parts_.node.disk.List(replica::kSnapshotDirectory).ok())
     return;
   parts_.monitor.spaces().Of(group).Report("recovery", "a copy has released more of its log than its rows hold");
 }
 
-void FleetLife::OnCopyBegun(fleet::Copy& copy) {
-  parts_.monitor.spaces().Of(copy.spec().group).OnRecovered(copy.spec().self, copy.host().group().core());
+void SpaceRuntime::OnReplicaStarted(fleet::Replica& replica) {
+  parts_.monitor.spaces().Of(replica.spec().group).OnRecovered(replica.spec().self, replica.host().group().core());
 }
 
-void FleetLife::OnApplied(fleet::Copy& copy) {
-  parts_.monitor.spaces().OnLoaded(copy.spec().group, copy.spec().self);
+void SpaceRuntime::OnApplied(fleet::Replica& replica) {
+  parts_.monitor.spaces().OnLoaded(replica.spec().group, replica.spec().self);
 }
 
-coord::Backend& FleetLife::backend(GroupId space) {
+coord::Backend& SpaceRuntime::backend(GroupId space) {
   Asked& asked = asked_[space];
   if (asked.space == nullptr) {
     const fleet::Backends::Way way = backends_.Reach(space);
@@ -78,16 +78,16 @@ coord::Backend& FleetLife::backend(GroupId space) {
   return asked.across != nullptr ? *asked.across : *asked.space;
 }
 
-bool FleetLife::installing() {
-  if (parts_.node.log.groups().size() > fleet_.copies().all().size()) return true;  // one that ends may be
-  return std::ranges::any_of(fleet_.copies().all(), [](const auto& one) {
+bool SpaceRuntime::installing() {
+  if (parts_.node.log.groups().size() > manager_.replicas().all().size()) return true;  // one that ends may be
+  return std::ranges::any_of(manager_.replicas().all(), [](const auto& one) {
     return one.second->HostOfAHaltedNode().group().status().installing;
   });
 }
 
-void FleetLife::CheckInvariants() {
-  for (const auto& [group, copy] : fleet_.copies().all()) {
-    const replica::Group& replica = copy->HostOfAHaltedNode().group();
+void SpaceRuntime::CheckInvariants() {
+  for (const auto& [group, local_replica] : manager_.replicas().all()) {
+    const replica::Group& replica = local_replica->HostOfAHaltedNode().group();
     if (replica.status().asleep) continue;
     replica.core().CheckInvariants();
     if (replica.messages_dropped() == 0) continue;

@@ -16,7 +16,7 @@
 
 namespace quorate::sim {
 
-class FleetLife final : private fleet::CopiesObserver {
+class SpaceRuntime final : private fleet::ReplicaSetObserver {
  public:
   struct Parts {
     host::NodeServices node;
@@ -28,13 +28,13 @@ class FleetLife final : private fleet::CopiesObserver {
     std::uint64_t reactors = 0;
   };
   // `like`: what group 1 was started with.
-  FleetLife(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
+  SpaceRuntime(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
             store::MemoryEngineHooks hooks);
-  ~FleetLife() override { backends_.LendTo({}); }
+  ~SpaceRuntime() override { backends_.LendTo({}); }
 
   // `whole`: nothing on the member's disks was damaged.
   Status Open(bool whole);
-  fleet::Fleet& fleet() { return fleet_; }
+  fleet::SpaceManager& manager() { return manager_; }
   fleet::Backends& spaces() { return backends_; }
   fleet::Transactions& transactions() { return transactions_; }
   coord::Backend& backend(GroupId space);
@@ -42,17 +42,17 @@ class FleetLife final : private fleet::CopiesObserver {
   void CheckInvariants();
 
  private:
-  fleet::FleetOptions Options(const host::HostOptions& like, const StorageOptions& storage);
-  void OnCopyBegun(fleet::Copy& copy) override;
-  void OnApplied(fleet::Copy& copy) override;
-  void CheckNothingReleasedTooEarly(const fleet::Copy& copy) const;
+  fleet::SpaceManagerOptions Options(const host::HostOptions& like, const StorageOptions& storage);
+  void OnReplicaStarted(fleet::Replica& replica) override;
+  void OnApplied(fleet::Replica& replica) override;
+  void CheckNothingReleasedTooEarly(const fleet::Replica& local_replica) const;
 
   const Parts parts_;
   std::list<LaggingReactor> reactors_;
   store::MemoryStore store_;
-  fleet::Fleet fleet_;
-  fleet::Backends backends_{fleet_};
-  fleet::Transactions transactions_{fleet_, backends_};
+  fleet::SpaceManager manager_;
+  fleet::Backends backends_{manager_};
+  fleet::Transactions transactions_{manager_, backends_};
   struct Asked {
     std::shared_ptr<coord::Backend> space;
     std::unique_ptr<coord::Backend> across;  // null: it is asked in place

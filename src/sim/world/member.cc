@@ -58,7 +58,7 @@ struct Member::Life {
   std::unique_ptr<store::MemoryEngine> engine;
   std::unique_ptr<host::GroupHost> host;
   std::unique_ptr<PeerBook> book;     // null unless the table rules
-  std::unique_ptr<FleetLife> spaces;  // null: there are none
+  std::unique_ptr<SpaceRuntime> spaces;  // null: there are none
   std::vector<std::shared_ptr<void>> ports;
 };
 
@@ -94,14 +94,14 @@ coord::Machine& Member::machine() {
   CHECK(running());
   return life_->host->machine();
 }
-FleetLife& Member::spaces() {
+SpaceRuntime& Member::spaces() {
   CHECK(running() && life_->spaces != nullptr);
   return *life_->spaces;
 }
 
 coord::Backend& Member::backend(GroupId space) {
   CHECK(running());
-  if (space != coord::kFleetGroup) return spaces().backend(space);
+  if (space != coord::kSystemGroup) return spaces().backend(space);
   return life_->host->backend();
 }
 coord::RequestContext Member::Within(std::uint64_t timeout_ns) const {
@@ -274,7 +274,7 @@ StartOutcome Member::Start() {
   // It keeps no promise from before, and no client's watch goes on: all that counts is that nobody hears it.
   if (!damage_.set_back) monitor_.OnRecovered(id(), group().core());
   CheckNothingReleasedTooEarly();
-  options_.spaces ? spaces().fleet().site().router.Start(group()) : life_->transport->Start(&group());
+  options_.spaces ? spaces().manager().site().router.Start(group()) : life_->transport->Start(&group());
   if (damage_.set_back) return outcome;
   probe_.Attach(machine());
   return outcome;
@@ -395,8 +395,8 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
     life_->book = std::make_unique<PeerBook>(id(), &told_, *life_->host, life_->executor, network_);
   }
   if (!options_.spaces) return StartOutcome::kRunning;
-  life_->spaces = std::make_unique<FleetLife>(
-      FleetLife::Parts{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors}, options,
+  life_->spaces = std::make_unique<SpaceRuntime>(
+      SpaceRuntime::Parts{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors}, options,
       options_.storage, Hooks());
   const Status opened = life_->spaces->Open(!damage_.keyspace && !damage_.snapshots && !damage_.log);
   return opened.ok() ? StartOutcome::kRunning : Refused(opened);
@@ -408,7 +408,7 @@ host::Surroundings Member::Surroundings() {
   around.knows_level = options_.knows_level;
   around.on_applied = around.on_present = [this] {
     if (life_->book != nullptr) life_->book->OnApplied();
-    if (options_.spaces) spaces().fleet().OnApplied();
+    if (options_.spaces) spaces().manager().OnApplied();
   };
   around.chores = [this] { DoChores(); };
   around.observe = [this](coord::Machine& machine) {
@@ -468,7 +468,7 @@ void Member::CheckNothingDropped() {
 void Member::DoChores() {
   if (life_->book != nullptr) life_->book->Tick();
   if (options_.spaces) {
-    spaces().fleet().Tick();
+    spaces().manager().Tick();
     spaces().CheckInvariants();
   }
   if (damage_.set_back) return;

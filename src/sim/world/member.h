@@ -32,7 +32,7 @@
 
 namespace quorate::sim {
 
-class FleetLife;
+class SpaceRuntime;
 
 // How much is kept, and how fast things reach the disk.
 struct StorageOptions {
@@ -140,7 +140,7 @@ class Member {
   // REQUIRES running().
   replica::Group& group();
   coord::Machine& machine();
-  FleetLife& spaces();                                           // REQUIRES MemberOptions::spaces
+  SpaceRuntime& spaces();                                           // REQUIRES MemberOptions::spaces
   coord::Backend& backend(GroupId space = GroupId(1));           // what its clients ask
   coord::RequestContext Within(std::uint64_t timeout_ns) const;  // of a request, by its clock
   const env::Clock& clock() const;

@@ -27,7 +27,7 @@ inline constexpr std::uint64_t kRequestBytes = 2048;  // what one weighs besides
 
 struct Commons {
   Site& site;
-  Copies& copies;
+  ReplicaSet& replicas;
   Lanes::Receiver& receiver;
   Lanes lanes{site.router, Channel::kRemote, site.node.executor, receiver};
 

@@ -50,7 +50,7 @@ void Desk::OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in) {
   }
   if (say == Say::kEnter) {
     if (!serves()) return courier_.FromDesk(node, Encode(Say::kNotHere, kNoId));
-    guests_.try_emplace(node, courier_, *copy_, node);
+    guests_.try_emplace(node, courier_, *replica_, node);
     return Show(view());
   }
   if (say == Say::kDrop) downloads_.erase({node, id});
@@ -82,20 +82,20 @@ void Desk::Dismiss() {
   for (const Proposal& proposal : std::exchange(waiting_, {})) proposal.call.NotHere();
 }
 
-void Desk::SetCopy(Copy* copy) {
+void Desk::SetReplica(Replica* replica) {
   Dismiss();
   for (const auto& [name, download] : downloads_) {
     if (download.reading) download.reading->Answer(SnapshotBrokeOff());
   }
   downloads_.clear();
   shown_ = view();
-  copy_ = copy;
+  replica_ = replica;
 }
 
 coord::ClusterView Desk::view() const {
-  if (copy_ == nullptr) return shown_;
-  coord::ClusterView now = copy_->view();
-  now.applied = std::max(now.applied, copy_->host().machine().applied());
+  if (replica_ == nullptr) return shown_;
+  coord::ClusterView now = replica_->view();
+  now.applied = std::max(now.applied, replica_->host().machine().applied());
   return now;
 }
 
@@ -157,9 +157,9 @@ void Desk::OnCall(const Call& call, Say say, Wire& in) {
       }
       return;
     case Say::kMoveLeader:
-      if (!copy_->leads()) return answer(coord::errors::NotLeader());
+      if (!replica_->leads()) return answer(coord::errors::NotLeader());
       if (ReplicaId to; in.Get(&to)) {
-        to == commons_.site.self ? answer({}) : copy_->MoveLeader(to, call.context.deadline_ns, answer);
+        to == commons_.site.self ? answer({}) : replica_->MoveLeader(to, call.context.deadline_ns, answer);
       }
       return;
     case Say::kProgress:
@@ -196,13 +196,13 @@ void Desk::Read(const Call& call, Wire& in) {
             const std::uint64_t bytes = if_small ? edge::Scale(query).Weigh(backend(), call.context) : 0;
             if (bytes > edge::kSmallAnswerBytes) return call.Answer({}, Encode(bytes));
             if (!std::holds_alternative<coord::LeaseQuery>(query)) return ReadNow(call, std::move(query));
-            copy_->WithFreshClock(Then(call, [this, call, query] { ReadNow(call, query); }));
+            replica_->WithFreshClock(Then(call, [this, call, query] { ReadNow(call, query); }));
           }));
 }
 
 void Desk::ReadNow(const Call& call, coord::Query query) {
-  const std::int64_t quota_bytes = copy_->quota_bytes();
-  copy_->NoteRead();
+  const std::int64_t quota_bytes = replica_->quota_bytes();
+  replica_->NoteRead();
   backend().Read(call.context, std::move(query), [call, quota_bytes](Result<coord::Answer> read) {
     if (auto* status = read.ok() ? std::get_if<coord::StatusInfo>(&read->body) : nullptr) {
       status->quota_bytes = quota_bytes;

@@ -21,19 +21,19 @@ namespace quorate::fleet::remote {
 
 class Desk {
  public:
-  explicit Desk(Courier& courier) : courier_(courier), copy_(commons_.copies.Find(courier.group())) {}
+  explicit Desk(Courier& courier) : courier_(courier), replica_(commons_.replicas.Find(courier.group())) {}
   ~Desk() { *self_ = nullptr; }
 
   void OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in);
   void OnLost(ReplicaId node);
   void OnDrained();
-  void SetCopy(Copy* copy);  // null: it ends
+  void SetReplica(Replica* replica);  // null: it ends
   void OnApplied();
   void Tick();
   void Mark();  // as Guest's
 
-  Copy* copy() const { return copy_; }
-  bool serves() const { return copy_ != nullptr && copy_->serves(); }
+  Replica* replica() const { return replica_; }
+  bool serves() const { return replica_ != nullptr && replica_->serves(); }
   coord::ClusterView view() const;  // of a copy that has ended, its last
   bool idle() const;
   bool hungry() const { return hungry_; }  // proposals wait for room, which is handed out at home
@@ -79,7 +79,7 @@ class Desk {
   void Show(const coord::ClusterView& now);
   void Dismiss();
   bool HasOthers() const { return guests_.size() > guests_.count(commons_.site.self); }
-  coord::Backend& backend() const { return copy_->host().backend(); }
+  coord::Backend& backend() const { return replica_->host().backend(); }
 
   struct Download {
     std::unique_ptr<coord::SnapshotDownload> file;
@@ -88,7 +88,7 @@ class Desk {
 
   Courier& courier_;
   Commons& commons_ = courier_.commons();
-  Copy* copy_;
+  Replica* replica_;
   coord::ClusterView shown_;
   Share proposed_{commons_.proposed};
   std::list<Proposal> waiting_;

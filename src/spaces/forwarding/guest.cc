@@ -7,11 +7,11 @@
 
 namespace quorate::fleet::remote {
 
-BegunWatch BeginWatch(Copy& copy, const coord::RequestContext& context, coord::WatchRequest request, Revision seen,
+BegunWatch BeginWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen,
                       coord::WatchSink* sink) {
-  BegunWatch begun{{}, std::max(seen, copy.host().machine().revision())};
+  BegunWatch begun{{}, std::max(seen, replica.host().machine().revision())};
   if (request.start_revision == 0) request.start_revision = begun.revision + 1;
-  begun.handle = copy.host().backend().Watch(context, std::move(request), sink,  // which tells from inside
+  begun.handle = replica.host().backend().Watch(context, std::move(request), sink,  // which tells from inside
                                              [&begun](const Result<Revision>& at) { begun.status = at.status(); });
   return begun;
 }
@@ -36,7 +36,7 @@ void Guest::Watch(std::uint64_t id, Wire& in) {
   const auto [feed, fresh] = feeds_.try_emplace(id, *this);
   if (!fresh) return;
   request.id = static_cast<std::int64_t>(id);
-  const BegunWatch begun = BeginWatch(copy_, context, std::move(request), seen, &feed->second);
+  const BegunWatch begun = BeginWatch(replica_, context, std::move(request), seen, &feed->second);
   feed->second.handle = begun.handle;
   if (!begun.status.ok()) feeds_.erase(feed);
   Tell(Encode(Say::kBegun, id, begun.status, begun.revision));
@@ -65,11 +65,11 @@ void Guest::OnTaken(std::uint64_t id, Wire& in) {
   const auto feed = feeds_.find(id);
   if (!in.Get(&bytes) || feed == feeds_.end()) return;
   feed->second.under_way -= std::min(bytes, feed->second.under_way);
-  copy_.host().backend().ResumeWatches();
+  replica_.host().backend().ResumeWatches();
 }
 
 void Guest::OnDrained() {
-  if (std::exchange(lane_was_full_, false)) copy_.host().backend().ResumeWatches();
+  if (std::exchange(lane_was_full_, false)) replica_.host().backend().ResumeWatches();
 }
 
 std::optional<Revision> Guest::Progress(const std::vector<std::uint64_t>& ids) const {
@@ -99,7 +99,7 @@ void Guest::Await(std::uint64_t id, const coord::RequestContext& context, coord:
   const auto wait = waits_.find(id);
   if (wait == waits_.end() || wait->second.listener != 0) return;
   query.listener = wait->second.listener = ++courier_.commons().last_id;
-  copy_.host().backend().Read(
+  replica_.host().backend().Read(
       context, std::move(query),
       [this, id, done = std::move(done), alive = std::weak_ptr(alive_)](Result<coord::Answer> news) {
         if (!alive.expired() && waits_.erase(id) != 0) done(std::move(news));

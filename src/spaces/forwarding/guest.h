@@ -24,12 +24,12 @@ struct BegunWatch {
   coord::WatchHandle handle = 0;
 };
 // One that names no start begins behind `seen`, also where the copy has not come so far.
-BegunWatch BeginWatch(Copy& copy, const coord::RequestContext& context, coord::WatchRequest request, Revision seen,
+BegunWatch BeginWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen,
                       coord::WatchSink* sink);
 
 class Guest {
  public:
-  Guest(Courier& courier, Copy& copy, ReplicaId node) : courier_(courier), copy_(copy), node_(node) {}
+  Guest(Courier& courier, Replica& replica, ReplicaId node) : courier_(courier), replica_(replica), node_(node) {}
   ~Guest();
   Guest(const Guest&) = delete;
   Guest& operator=(const Guest&) = delete;
@@ -60,10 +60,10 @@ class Guest {
   };
 
   void Tell(std::string message) { courier_.FromDesk(node_, std::move(message)); }
-  coord::Machine& machine() const { return copy_.host().machine(); }
+  coord::Machine& machine() const { return replica_.host().machine(); }
 
   Courier& courier_;
-  Copy& copy_;
+  Replica& replica_;
   const ReplicaId node_;
   std::map<std::uint64_t, Feed> feeds_;
   std::map<std::uint64_t, coord::StopAwaiting> waits_;

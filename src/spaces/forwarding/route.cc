@@ -44,14 +44,14 @@ ReplicaId Route::Best(const coord::Space* row) const {
     return node && !shunned_.contains(node) && (node == site.self ? desk_.serves() : site.Hears(node));
   };
   if (row == nullptr) return may(site.self) ? site.self : ReplicaId();  // the table is behind
-  if (row->phase == coord::Space::Phase::kPlanted) return {};
-  for (const std::vector<ReplicaId>* copies : {&row->wanted, &row->leaving}) {
+  if (row->phase == coord::Space::Phase::kRestoring) return {};
+  for (const std::vector<ReplicaId>* replicas : {&row->wanted, &row->leaving}) {
     for (const ReplicaId node : {site.self, entering_, view_.leader, node_}) {
-      if (coord::CopyOn(node, *copies) && may(node)) return node;
+      if (coord::ReplicaOnNode(node, *replicas) && may(node)) return node;
     }
     // Each time from another one on, or the first two would take turns for ever.
-    for (std::size_t i = 0; i < copies->size(); ++i) {
-      const ReplicaId node = site.NodeOf((*copies)[(i + ticks_ / kPatienceTicks) % copies->size()]);
+    for (std::size_t i = 0; i < replicas->size(); ++i) {
+      const ReplicaId node = site.NodeOf((*replicas)[(i + ticks_ / kPatienceTicks) % replicas->size()]);
       if (may(node)) return node;
     }
   }

@@ -22,7 +22,7 @@ class Route {
       : courier_(courier), desk_(desk), changed_(std::move(changed)) {}
 
   ReplicaId node() const { return node_; }  // 0: there is none now
-  Copy* here() const { return node_ == commons_.site.self ? desk_.copy() : nullptr; }
+  Replica* here() const { return node_ == commons_.site.self ? desk_.replica() : nullptr; }
   bool deleted() const { return deleted_; }
   bool steady() const { return node_ && !entering_ && !asks_table_; }
   LogIndex seen() const;

@@ -74,14 +74,14 @@ void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command 
   if (const char* why = WhyNotThroughASpace(command.body)) {
     return courier_.Post([done = std::move(done), why] { done(Status::FailedPrecondition(why)); });
   }
-  if (Copy* copy = route_.here()) {
+  if (Replica* replica = route_.here()) {
     if (const std::uint64_t bytes = WeightOf(command); desk_.TakeTurn(bytes)) {
-      return copy->host().backend().Propose(
+      return replica->host().backend().Propose(
           context, std::move(command),
           [this, self = self_, bytes, done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
             if (*self == nullptr) return;
             desk_.EndTurn(bytes);
-            SeeFormerCopy();
+            RecordFormerReplicaView();
             done(std::move(outcome));
           });
     }
@@ -95,8 +95,8 @@ void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command 
 
 void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,
                                   std::function<void(ProposedOrNot)> done) {
-  if (Copy* copy = route_.here()) {
-    const Result<std::uint64_t> bytes = edge::Weigh(copy->host().backend(), context, command.body);
+  if (Replica* replica = route_.here()) {
+    const Result<std::uint64_t> bytes = edge::Weigh(replica->host().backend(), context, command.body);
     if (bytes.ok() && *bytes <= edge::kSmallAnswerBytes) return Propose(context, std::move(command), std::move(done));
   }
   std::string encoded = Encode(true, command);
@@ -109,15 +109,15 @@ void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command 
 }
 
 // It has answered what it was asked before the route left it.
-void SpaceBackend::SeeFormerCopy() {
+void SpaceBackend::RecordFormerReplicaView() {
   if (route_.here() == nullptr) route_.See(commons_.site.self, desk_.view());
 }
 
 // ---- reads
 
 coord::Backend* SpaceBackend::Readable() const {
-  Copy* copy = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? desk_.copy() : route_.here();
-  return copy != nullptr && copy->host().machine().applied() >= route_.seen() ? &copy->host().backend() : nullptr;
+  Replica* replica = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? desk_.replica() : route_.here();
+  return replica != nullptr && replica->host().machine().applied() >= route_.seen() ? &replica->host().backend() : nullptr;
 }
 
 void SpaceBackend::Ask(Say say, const coord::RequestContext& context, std::string body, Done done) {
@@ -126,14 +126,14 @@ void SpaceBackend::Ask(Say say, const coord::RequestContext& context, std::strin
 }
 
 void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) {
-  Copy* copy = route_.here();
-  if (copy == nullptr || !asked_.Has(kRequestBytes)) return Ask(Say::kBarrier, context, {}, std::move(done));
+  Replica* replica = route_.here();
+  if (replica == nullptr || !asked_.Has(kRequestBytes)) return Ask(Say::kBarrier, context, {}, std::move(done));
   asked_.Take(kRequestBytes);
-  copy->host().backend().ReadBarrier(context, [this, self = self_, context, done = std::move(done)](Status passed) {
+  replica->host().backend().ReadBarrier(context, [this, self = self_, context, done = std::move(done)](Status passed) {
     if (*self == nullptr) return;
     asked_.Give(kRequestBytes);
     if (!passed.ok() && !desk_.serves()) return Ask(Say::kBarrier, context, {}, done);
-    SeeFormerCopy();
+    RecordFormerReplicaView();
     done(std::move(passed));
   });
 }
@@ -156,7 +156,7 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query
 
 void SpaceBackend::ReadHere(coord::Backend& here, const coord::RequestContext& context, coord::Query&& query,
                             std::function<void(Result<coord::Answer>)>&& done) {
-  desk_.copy()->NoteRead();
+  desk_.replica()->NoteRead();
   here.Read(context, std::move(query), std::move(done));
 }
 
@@ -229,7 +229,7 @@ void SpaceBackend::TellMembers(std::function<void(Result<coord::Answer>)> done) 
 }
 
 void SpaceBackend::ResumeWatches() {
-  if (Copy* copy = route_.here()) copy->host().backend().ResumeWatches();
+  if (Replica* replica = route_.here()) replica->host().backend().ResumeWatches();
   watches_.Wake();
 }
 
@@ -290,27 +290,27 @@ void SpaceBackend::Publish() {
   if (!strand().lent() && commons_.on_view) commons_.on_view(group_);
 }
 
-void SpaceBackend::OnCopyEnds() {
-  desk_.SetCopy(nullptr);
+void SpaceBackend::OnReplicaStopping() {
+  desk_.SetReplica(nullptr);
   route_.Shun(commons_.site.self);
 }
 
 void SpaceBackend::OnApplied() {
-  if (desk_.copy() == nullptr) return;
+  if (desk_.replica() == nullptr) return;
   desk_.OnApplied();
-  if (desk_.copy()->host().machine().compact_revision() != marked_compaction_) Mark();
+  if (desk_.replica()->host().machine().compact_revision() != marked_compaction_) Mark();
   Publish();
 }
 
 void SpaceBackend::Mark() {
-  marked_compaction_ = desk_.copy()->host().machine().compact_revision();
+  marked_compaction_ = desk_.replica()->host().machine().compact_revision();
   desk_.Mark();
   watches_.Mark();
 }
 
 bool SpaceBackend::Dozes() {
-  const Copy* copy = route_.here();
-  if ((ticks_ + 1) % kDozeTicks == 0 || copy == nullptr || copy->stirred() || !calls_.empty() || !desk_.idle())
+  const Replica* replica = route_.here();
+  if ((ticks_ + 1) % kDozeTicks == 0 || replica == nullptr || replica->stirred() || !calls_.empty() || !desk_.idle())
     return false;
   ++ticks_;
   return true;
@@ -321,8 +321,8 @@ bool SpaceBackend::Tick() {
   desk_.Tick();
   calls_.Tick();
   watches_.Wake();  // a sink that was full by what others on its connection hold is not told when they have let go
-  if (++ticks_ % kMarkTicks == 0 && desk_.copy() != nullptr) {
-    const Revision revision = desk_.copy()->host().machine().revision();
+  if (++ticks_ % kMarkTicks == 0 && desk_.replica() != nullptr) {
+    const Revision revision = desk_.replica()->host().machine().revision();
     if (std::exchange(marked_, revision) != revision) Mark();
   }
   Publish();

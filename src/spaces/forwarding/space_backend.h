@@ -57,7 +57,7 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
   void OnMessage(ReplicaId node, const Bytes& message);
   void OnSilent(ReplicaId node);
   void OnApplied();
-  void OnCopyEnds();
+  void OnReplicaStopping();
   bool Dozes();  // through this tick: its copy here sleeps, and nothing is under way
   bool Tick();   // false: nobody has used it for a while
   Desk& desk() { return desk_; }
@@ -74,7 +74,7 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
   void Stop(const coord::StopAwaiting& stop);
   std::vector<coord::MemberInfo> Members() const;
   void TellMembers(std::function<void(Result<coord::Answer>)> done);
-  void SeeFormerCopy();
+  void RecordFormerReplicaView();
   void OnRoute();
   void Publish();
   void Mark();

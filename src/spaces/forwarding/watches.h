@@ -66,7 +66,7 @@ class Watches {
   Route& route_;
   Calls& calls_;
   Share& share_;
-  Copy* here_ = nullptr;  // whose hub has them
+  Replica* here_ = nullptr;  // whose hub has them
   std::map<coord::WatchHandle, Watch> watches_;
   std::map<std::uint64_t, Watch*> away_;  // by id
   std::set<coord::WatchHandle> resting_;

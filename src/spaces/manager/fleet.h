@@ -16,10 +16,10 @@
 
 namespace quorate::fleet {
 
-class Fleet {
+class SpaceManager {
  public:
   // Then copies().Open(), then site().router.Start().
-  Fleet(const FleetOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
+  SpaceManager(const SpaceManagerOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
         host::GroupHost& first_group)
       : site_{options,
               options.host.self.id,
@@ -29,19 +29,19 @@ class Fleet {
               first_group,
               Router(node.transport, BeatsOfSilence(options.host.group))} {}
 
-  void OnApplied() { copies_.Look(); }  // of group 1, and when its tables are of the present
+  void OnApplied() { replicas_.Look(); }  // of group 1, and when its tables are of the present
   // With group 1's chores.
   void Tick() {
-    if (!site_.table().all().empty() || !copies_.all().empty()) site_.router.Beat();
-    copies_.Look();
-    keeper_.Tick();
+    if (!site_.table().all().empty() || !replicas_.all().empty()) site_.router.Beat();
+    replicas_.Look();
+    repairer_.Tick();
     budget_.Tick();
   }
 
   Site& site() { return site_; }
-  Copies& copies() { return copies_; }
-  Keeper& keeper() { return keeper_; }
-  Census& census() { return census_; }
+  ReplicaSet& replicas() { return replicas_; }
+  ReplicaRepairer& repairer() { return repairer_; }
+  StatusCollector& status_collector() { return status_collector_; }
   Admin& admin() { return admin_; }
 
  private:
@@ -51,11 +51,11 @@ class Fleet {
   }
 
   Site site_;
-  Copies copies_{site_};
-  Budget budget_{site_, copies_};
-  Keeper keeper_{site_};
-  Census census_{site_, copies_};
-  Admin admin_{site_, keeper_, census_};
+  ReplicaSet replicas_{site_};
+  Budget budget_{site_, replicas_};
+  ReplicaRepairer repairer_{site_};
+  StatusCollector status_collector_{site_, replicas_};
+  Admin admin_{site_, repairer_, status_collector_};
 };
 
 }  // namespace quorate::fleet

@@ -10,7 +10,7 @@ namespace quorate::fleet {
 namespace {
 
 constexpr std::uint64_t kWiltsAfterNs = 30'000'000'000;
-constexpr std::size_t kSeedlingsMax = 8;
+constexpr std::size_t kRestoresMax = 8;
 constexpr std::uint64_t kCountedMax = std::uint64_t{1} << 62;  // of entries and ballots, which go on from there
 // Behind the name of a space that will replace another. No name that an operator gives has a dot.
 constexpr std::string_view kReplacing = ".new";
@@ -46,13 +46,13 @@ class Quarantine final : public store::Engine {
   store::Engine& engine_;
 };
 
-Status CheckPlanted(const coord::Machine& machine, std::uint32_t fleet_level) {
-  if (machine.feature_level() > fleet_level) {
+Status ValidateRestoredState(const coord::Machine& machine, std::uint32_t cluster_level) {
+  if (machine.feature_level() > cluster_level) {
     return Status::FailedPrecondition("quorate: the snapshot is of feature level " +
                                       std::to_string(machine.feature_level()) + ", and this cluster of " +
-                                      std::to_string(fleet_level) + ": upgrade it first");
+                                      std::to_string(cluster_level) + ": upgrade it first");
   }
-  if (machine.spaces().charter().generation == 0 && machine.spaces().all().empty() && machine.members().empty())
+  if (machine.spaces().desired_config().generation == 0 && machine.spaces().all().empty() && machine.members().empty())
     return {};
   return Status::InvalidArgument("quorate: the snapshot still has its former members: use quorate space restore");
 }
@@ -63,8 +63,8 @@ std::string ReplacedName(const std::string& name, GroupId group) {
   return name + ".old-" + std::to_string(group.value);
 }
 
-struct Nursery::Seedling {
-  CopySpec spec;
+struct SpaceRestorer::Restore {
+  ReplicaSpec spec;
   std::unique_ptr<store::Engine> engine;
   std::unique_ptr<coord::Machine> machine;
   std::unique_ptr<replica::SnapshotSink> sink;
@@ -73,148 +73,148 @@ struct Nursery::Seedling {
   std::uint64_t fed_ns = 0;
 };
 
-void Nursery::Begin(coord::Space asked, bool replace, std::function<void(Result<GroupId>)> done) {
+void SpaceRestorer::Begin(coord::Space asked, bool replace, std::function<void(Result<GroupId>)> done) {
   const auto group = std::make_shared<GroupId>();
   const auto attempt = [this, alive = std::weak_ptr(alive_), asked = std::move(asked), replace,
                         group](const Done& ended) {
     if (alive.expired()) return;
-    Result<coord::Space> row = Sow(asked, replace);
+    Result<coord::Space> row = PrepareRestore(asked, replace);
     if (!row.ok()) return ended(row.status());
     *group = row->group;
-    seedlings_.at(*group)->waiting = ended;
-    site_.Put(*std::move(row), Then(*group, &Nursery::OnAdded));
+    restores_.at(*group)->waiting = ended;
+    site_.Put(*std::move(row), Then(*group, &SpaceRestorer::OnAdded));
   };
-  fleet_.admin().OnTable(
+  manager_.admin().OnTable(
       attempt, [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
 }
 
-Result<coord::Space> Nursery::Sow(coord::Space asked, bool replace) {
-  if (seedlings_.size() >= kSeedlingsMax) {
-    return Status::ResourceExhausted("quorate: this node restores " + std::to_string(kSeedlingsMax) +
+Result<coord::Space> SpaceRestorer::PrepareRestore(coord::Space asked, bool replace) {
+  if (restores_.size() >= kRestoresMax) {
+    return Status::ResourceExhausted("quorate: this node restores " + std::to_string(kRestoresMax) +
                                      " spaces already");
   }
-  Result<coord::Space> row = fleet_.admin().NewRow(std::move(asked));
+  Result<coord::Space> row = manager_.admin().NewRow(std::move(asked));
   if (!row.ok()) return row;
-  const ReplicaId copy = coord::CopyId(site_.self, row->generation);
-  row->phase = coord::Space::Phase::kPlanted;
-  row->first = row->voters = row->wanted = {copy};
-  auto seedling = std::make_shared<Seedling>();
-  seedling->spec = SpecOf(*row, copy);
+  const ReplicaId replica = coord::MakeReplicaId(site_.self, row->generation);
+  row->phase = coord::Space::Phase::kRestoring;
+  row->first = row->voters = row->wanted = {replica};
+  auto restore = std::make_shared<Restore>();
+  restore->spec = SpecOf(*row, replica);
   if (replace && site_.table().Named(row->name) != nullptr) {
     row->name += kReplacing;
     row->ports.clear();
   }
   Result<std::unique_ptr<store::Engine>> engine = site_.store.Open(row->group, LogIndex(1));
   if (!engine.ok()) return engine.status();
-  seedling->engine = std::make_unique<Quarantine>(*std::move(engine));
+  restore->engine = std::make_unique<Quarantine>(*std::move(engine));
   coord::MachineOptions options = site_.options.machine;
   options.group = row->group;
-  Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(options), *seedling->engine);
+  Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(options), *restore->engine);
   if (!machine.ok()) return machine.status();
-  seedling->machine = *std::move(machine);
-  fleet_.copies().Reserve(row->group);
-  seedlings_[row->group] = std::move(seedling);
+  restore->machine = *std::move(machine);
+  manager_.replicas().Reserve(row->group);
+  restores_[row->group] = std::move(restore);
   return row;
 }
 
 // In a turn of its own: the step may destroy who calls.
-Done Nursery::Then(GroupId group, void (Nursery::*step)(GroupId, const Status&)) {
-  return [this, group, step, seedling = std::weak_ptr(seedlings_.at(group))](const Status& status) {
-    if (seedling.expired()) return;
-    site_.node.executor.Post([this, group, step, seedling, status] {
-      if (!seedling.expired()) (this->*step)(group, status);
+Done SpaceRestorer::Then(GroupId group, void (SpaceRestorer::*step)(GroupId, const Status&)) {
+  return [this, group, step, restore = std::weak_ptr(restores_.at(group))](const Status& status) {
+    if (restore.expired()) return;
+    site_.node.executor.Post([this, group, step, restore, status] {
+      if (!restore.expired()) (this->*step)(group, status);
     });
   };
 }
 
-void Nursery::Add(GroupId group, std::string_view bytes, Done done) {
-  const auto found = seedlings_.find(group);
-  if (found == seedlings_.end() || found->second->waiting) {
+void SpaceRestorer::Add(GroupId group, std::string_view bytes, Done done) {
+  const auto found = restores_.find(group);
+  if (found == restores_.end() || found->second->waiting) {
     return done(Status::FailedPrecondition("quorate: this node does not wait for that snapshot: begin again"));
   }
-  Seedling& seedling = *found->second;
-  seedling.waiting = std::move(done);
-  const Status taken = Take(seedling, bytes);
-  std::vector<replica::SnapshotRow> rows = seedling.reader.TakeRows();
+  Restore& restore = *found->second;
+  restore.waiting = std::move(done);
+  const Status taken = Take(restore, bytes);
+  std::vector<replica::SnapshotRow> rows = restore.reader.TakeRows();
   if (!taken.ok() || rows.empty()) return OnAdded(group, taken);
-  seedling.sink->Add(std::move(rows), Then(group, &Nursery::OnAdded));
+  restore.sink->Add(std::move(rows), Then(group, &SpaceRestorer::OnAdded));
 }
 
-Status Nursery::Take(Seedling& seedling, std::string_view bytes) const {
+Status SpaceRestorer::Take(Restore& restore, std::string_view bytes) const {
   if (site_.node.log.low_on_room()) return Status::ResourceExhausted("quorate: this node's disk is full");
-  RETURN_IF_ERROR(seedling.reader.Add(bytes));
-  const std::optional<replica::SnapshotHeader>& header = seedling.reader.header();
-  if (seedling.sink != nullptr || !header) return {};
+  RETURN_IF_ERROR(restore.reader.Add(bytes));
+  const std::optional<replica::SnapshotHeader>& header = restore.reader.header();
+  if (restore.sink != nullptr || !header) return {};
   if (!header->meta.last || header->meta.last.value > kCountedMax || header->meta.ballot.number > kCountedMax) {
     return Status::InvalidArgument("quorate: no log can go on from that snapshot");
   }
-  seedling.sink = seedling.machine->BeginInstall(header->meta.last);
+  restore.sink = restore.machine->BeginInstall(header->meta.last);
   return {};
 }
 
-void Nursery::OnAdded(GroupId group, const Status& status) {
+void SpaceRestorer::OnAdded(GroupId group, const Status& status) {
   if (!status.ok()) return GiveUp(group, status);
-  Seedling& seedling = *seedlings_.at(group);
-  seedling.fed_ns = site_.now_ns();
-  if (!seedling.reader.complete()) return std::exchange(seedling.waiting, nullptr)({});
-  seedling.sink->Finish(seedling.reader.header()->state_hash, Then(group, &Nursery::OnWhole));
+  Restore& restore = *restores_.at(group);
+  restore.fed_ns = site_.now_ns();
+  if (!restore.reader.complete()) return std::exchange(restore.waiting, nullptr)({});
+  restore.sink->Finish(restore.reader.header()->state_hash, Then(group, &SpaceRestorer::OnWhole));
 }
 
-void Nursery::OnWhole(GroupId group, const Status& status) {
-  Seedling& seedling = *seedlings_.at(group);
+void SpaceRestorer::OnWhole(GroupId group, const Status& status) {
+  Restore& restore = *restores_.at(group);
   const Status good =
-      status.ok() ? CheckPlanted(*seedling.machine, site_.first_group.machine().feature_level()) : status;
+      status.ok() ? ValidateRestoredState(*restore.machine, site_.first_group.machine().feature_level()) : status;
   if (!good.ok()) return GiveUp(group, good);
-  const CopySpec spec = seedling.spec;
-  const Done done = seedling.waiting;
-  consensus::SnapshotMeta meta = seedling.reader.header()->meta;
+  const ReplicaSpec spec = restore.spec;
+  const Done done = restore.waiting;
+  consensus::SnapshotMeta meta = restore.reader.header()->meta;
   meta.members = {spec.voters, {}, {}};
-  seedlings_.erase(group);
-  fleet_.copies().Plant(spec, std::move(meta));
+  restores_.erase(group);
+  manager_.replicas().CreateFromSnapshot(spec, std::move(meta));
   done({});
 }
 
-void Nursery::GiveUp(GroupId group, const Status& why) {
-  const Done done = seedlings_.at(group)->waiting;
-  LogInfo("space " + seedlings_.at(group)->spec.name + " is not restored: " + why.message());
-  seedlings_.erase(group);
-  fleet_.copies().Unreserve(group);
+void SpaceRestorer::GiveUp(GroupId group, const Status& why) {
+  const Done done = restores_.at(group)->waiting;
+  LogInfo("space " + restores_.at(group)->spec.name + " is not restored: " + why.message());
+  restores_.erase(group);
+  manager_.replicas().Unreserve(group);
   if (done) done(why);
 }
 
-void Nursery::Tick() {
-  for (auto at = seedlings_.begin(); at != seedlings_.end();) {
-    const auto& [group, seedling] = *at++;
-    if (seedling->waiting) continue;
+void SpaceRestorer::Tick() {
+  for (auto at = restores_.begin(); at != restores_.end();) {
+    const auto& [group, restore] = *at++;
+    if (restore->waiting) continue;
     const coord::Space* row = site_.table().Find(group);
-    const bool wanted = row != nullptr && row->phase == coord::Space::Phase::kPlanted;
-    if (wanted && site_.now_ns() < seedling->fed_ns + kWiltsAfterNs) continue;
+    const bool wanted = row != nullptr && row->phase == coord::Space::Phase::kRestoring;
+    if (wanted && site_.now_ns() < restore->fed_ns + kWiltsAfterNs) continue;
     GiveUp(group, Status::Unavailable(wanted ? "the rest of its snapshot does not come" : "it was deleted"));
   }
   if (awaited_ != 0 || !site_.TableIsOfThisLife() || settled_at_ == site_.table().changes()) return;
   settled_at_ = site_.table().changes();
   for (const auto& [group, row] : site_.table().all()) {
-    if (row.phase != coord::Space::Phase::kPlanted) continue;
+    if (row.phase != coord::Space::Phase::kRestoring) continue;
     settled_at_ = 0;
-    if (fleet_.copies().Find(group) == nullptr) continue;
+    if (manager_.replicas().Find(group) == nullptr) continue;
     coord::Space space = row;
     if (space.name.ends_with(kReplacing)) space.name.resize(space.name.size() - kReplacing.size());
     const coord::Space* named = site_.table().Named(space.name);
     const GroupId holder = named == nullptr ? group : named->group;
     ++awaited_;
-    fleet_.census().Take(holder, [this, alive = std::weak_ptr(alive_), space, holder](const Reports& reports) {
+    manager_.status_collector().Take(holder, [this, alive = std::weak_ptr(alive_), space, holder](const Reports& reports) {
       if (alive.expired()) return;
       --awaited_;
-      const CopyReport* foremost = Foremost(reports, holder);
+      const ReplicaReport* foremost = Foremost(reports, holder);
       LetServe(space, foremost != nullptr && foremost->leads);
     });
   }
 }
 
 // Where one is replaced, both rows are proposed together. If the first is refused so is the second, for its name.
-void Nursery::LetServe(coord::Space space, bool old_is_led) {
-  const coord::Space* planted = site_.table().Find(space.group);
-  if (planted == nullptr || planted->version != space.version) return;
+void SpaceRestorer::LetServe(coord::Space space, bool old_is_led) {
+  const coord::Space* restoring_row = site_.table().Find(space.group);
+  if (restoring_row == nullptr || restoring_row->version != space.version) return;
   const auto put = [this](coord::Space row) {
     ++awaited_;
     site_.Put(std::move(row), [this, alive = std::weak_ptr(alive_)](const Status&) {
@@ -227,7 +227,7 @@ void Nursery::LetServe(coord::Space space, bool old_is_led) {
     space.ports = std::exchange(old.ports, {});
     const bool serves = old.phase == coord::Space::Phase::kServing;
     if (serves) ++old.generation;
-    const bool closes = serves && old_is_led && MajorityIsHeard(old.voters, fleet_.keeper().nodes());
+    const bool closes = serves && old_is_led && MajorityIsHeard(old.voters, manager_.repairer().nodes());
     old.phase = closes ? coord::Space::Phase::kClosing : coord::Space::Phase::kForced;
     put(std::move(old));
   }

@@ -22,9 +22,9 @@ namespace quorate::fleet {
 // Under which a space that was replaced is listed until it is gone.
 std::string ReplacedName(const std::string& name, GroupId group);
 
-class Nursery {
+class SpaceRestorer {
  public:
-  explicit Nursery(Fleet& fleet) : fleet_(fleet), site_(fleet.site()) {}
+  explicit SpaceRestorer(SpaceManager& manager) : manager_(manager), site_(manager.site()) {}
 
   // `asked` as for Admin::Create.
   void Begin(coord::Space asked, bool replace, std::function<void(Result<GroupId>)> done);
@@ -33,19 +33,19 @@ class Nursery {
   void Tick();
 
  private:
-  struct Seedling;
+  struct Restore;
 
-  Result<coord::Space> Sow(coord::Space asked, bool replace);
-  Status Take(Seedling& seedling, std::string_view bytes) const;
+  Result<coord::Space> PrepareRestore(coord::Space asked, bool replace);
+  Status Take(Restore& restore, std::string_view bytes) const;
   void OnAdded(GroupId group, const Status& status);
   void OnWhole(GroupId group, const Status& status);
   void GiveUp(GroupId group, const Status& why);
-  Done Then(GroupId group, void (Nursery::*step)(GroupId, const Status&));
+  Done Then(GroupId group, void (SpaceRestorer::*step)(GroupId, const Status&));
   void LetServe(coord::Space space, bool old_is_led);
 
-  Fleet& fleet_;
+  SpaceManager& manager_;
   Site& site_;
-  std::map<GroupId, std::shared_ptr<Seedling>> seedlings_;
+  std::map<GroupId, std::shared_ptr<Restore>> restores_;
   std::uint64_t settled_at_ = 0;  // the table's changes() when it had no planted space
   std::size_t awaited_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -32,11 +32,11 @@ void Lender::RecallAll() {
   }
 }
 
-void Lender::Notice(Copy& copy) {
+void Lender::Notice(Replica& replica) {
   if (!lends()) return;
   if (loans_.empty()) first_group_ = {RequestsOf(commons_.site.first_group)};
-  const auto [loan, fresh] = loans_.try_emplace(copy.spec().group);
-  if (fresh) loan->second.rate = {copy.requests()};
+  const auto [loan, fresh] = loans_.try_emplace(replica.spec().group);
+  if (fresh) loan->second.rate = {replica.requests()};
   loan->second.noticed = true;
 }
 
@@ -63,8 +63,8 @@ void Lender::Measure(GroupId group, Loan& loan) {
     OnReturned(group, loan);
     loan.rest_ticks = commons_.site.options.lending.rest_ticks;
   }
-  const Copy* copy = commons_.copies.Find(group);
-  loan.claim.load = copy == nullptr ? 0 : loan.rate.Measure(copy->requests());
+  const Replica* replica = commons_.replicas.Find(group);
+  loan.claim.load = replica == nullptr ? 0 : loan.rate.Measure(replica->requests());
   if (loan.space == nullptr && loan.claim.load >= commons_.site.options.lending.space_load) {
     loan.space = &open_(group);
     loan.hold = loan.space->Hold();
@@ -91,7 +91,7 @@ void Lender::Follow(GroupId group, Loan& loan) {
   if (loan.rest_ticks > 0) {
     --loan.rest_ticks;
   } else if (reactor != 0 && !space.strand().kept() && commons_.site.TableIsOfThisLife() && IsSteady(space)) {
-    space.desk().copy()->Lend(*reactors_[reactor - 1], [&space] { space.OnApplied(); });
+    space.desk().replica()->Lend(*reactors_[reactor - 1], [&space] { space.OnApplied(); });
     loan.lent_to = reactor;
     ++loans_made_;
   } else if (reactor == 0 && loan.claim.load < commons_.site.options.lending.space_load) {
@@ -103,30 +103,30 @@ void Lender::Follow(GroupId group, Loan& loan) {
 // Home's observers have missed what it applied.
 void Lender::OnReturned(GroupId group, Loan& loan) {
   loan.lent_to = 0;
-  if (Copy* copy = commons_.copies.Find(group)) commons_.copies.TellApplied(*copy);
+  if (Replica* replica = commons_.replicas.Find(group)) commons_.replicas.TellApplied(*replica);
 }
 
 // In the place of its tick at home. It may have been recalled when this runs, and its copy may have ended.
 void Lender::Visit(GroupId group, Loan& loan) {
   loan.visited = true;
   loan.space->strand().executor().Post([this, group, &loan, &space = *loan.space] {
-    std::optional<Copy::Figures> figures;
+    std::optional<Replica::Figures> figures;
     if (space.strand().lent()) {
       space.Tick();
-      if (IsSteady(space)) figures = space.desk().copy()->Look();
+      if (IsSteady(space)) figures = space.desk().replica()->Look();
     }
     space.strand().ToHome([this, group, &loan, figures = std::move(figures)] {
       loan.visited = false;
       if (!loan.space->strand().lent()) return;
-      figures ? commons_.copies.OnReport(group, *figures) : loan.space->strand().Recall();
+      figures ? commons_.replicas.OnReport(group, *figures) : loan.space->strand().Recall();
     });
   });
 }
 
 bool Lender::IsSteady(SpaceBackend& space) const {
-  const Copy* copy = space.route().here();
-  return copy != nullptr && space.route().steady() && !space.desk().hungry() && copy->IsSteady() &&
-         !across::NeedsResolver(copy->host(), commons_.site.node.clock);
+  const Replica* replica = space.route().here();
+  return replica != nullptr && space.route().steady() && !space.desk().hungry() && replica->IsSteady() &&
+         !across::NeedsResolver(replica->host(), commons_.site.node.clock);
 }
 
 LendingCounts Lender::counts() const {

@@ -23,7 +23,7 @@ class Lender {
 
   void UseReactors(std::vector<env::Executor*> reactors);  // in the place of the former ones
   bool lends() const { return !reactors_.empty(); }
-  void Notice(Copy& copy);  // it may be busy
+  void Notice(Replica& replica);  // it may be busy
   void Tick();
   void RecallAll();
   bool idle() const { return loans_.empty(); }

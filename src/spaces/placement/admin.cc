@@ -10,12 +10,12 @@ namespace {
 
 constexpr std::size_t kLabelMax = 63;
 constexpr std::size_t kPortsMax = 8;
-constexpr std::size_t kUsualCopies = 3;
+constexpr std::size_t kDefaultReplicas = 3;
 constexpr std::uint64_t kLevelTurnNs = 200'000'000;
 
 Status CheckAsked(const coord::Space& space) {
-  if (space.copies == 0 || space.copies > coord::kCopiesMax) {
-    return Status::InvalidArgument("quorate: a space has 1 to " + std::to_string(coord::kCopiesMax) + " copies");
+  if (space.replica_count == 0 || space.replica_count > coord::kReplicasMax) {
+    return Status::InvalidArgument("quorate: a space has 1 to " + std::to_string(coord::kReplicasMax) + " copies");
   }
   if (space.ports.size() > kPortsMax) {
     return Status::InvalidArgument("quorate: a space has at most " + std::to_string(kPortsMax) + " ports");
@@ -38,11 +38,11 @@ Status CheckNamedNodes(const coord::Space& space, const Nodes& nodes) {
 
 Status CheckServing(const coord::Space& space) {
   if (space.phase == coord::Space::Phase::kServing) return Status::Ok();
-  if (space.phase != coord::Space::Phase::kPlanted) return coord::errors::SpaceDeleted();
+  if (space.phase != coord::Space::Phase::kRestoring) return coord::errors::SpaceDeleted();
   return Status::FailedPrecondition("quorate: space " + space.name + " is still being restored");
 }
 
-Status HasNoCopy(const std::string& node, const coord::Space& space) {
+Status NoReplicaError(const std::string& node, const coord::Space& space) {
   return Status::FailedPrecondition("quorate: node " + node + " has no copy of space " + space.name);
 }
 
@@ -114,11 +114,11 @@ Result<coord::Space> Admin::NewRow(coord::Space asked) const {
   RETURN_IF_ERROR(CheckLabel("space", asked.name));
   if (asked.name == coord::kDefaultSpace)
     return Status(StatusCode::kAlreadyExists, "quorate: space default exists already");
-  const Nodes nodes = keeper_.nodes();
-  if (asked.copies == 0) {
+  const Nodes nodes = repairer_.nodes();
+  if (asked.replica_count == 0) {
     const std::size_t usable =
         std::ranges::count_if(nodes, [](const auto& n) { return !n.name.empty() && !n.draining; });
-    asked.copies = asked.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kUsualCopies) : asked.nodes.size();
+    asked.replica_count = asked.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kDefaultReplicas) : asked.nodes.size();
   }
   RETURN_IF_ERROR(CheckAsked(asked));
   RETURN_IF_ERROR(CheckNamedNodes(asked, nodes));
@@ -144,12 +144,12 @@ void Admin::Create(coord::Space asked, std::function<void(Result<GroupId>)> done
 
 void Admin::Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
   const auto checked = [this, change = std::move(change)](coord::Space& space) {
-    const auto places = [&space] { return std::tuple(space.copies, space.nodes, space.across_zones); };
+    const auto places = [&space] { return std::tuple(space.replica_count, space.nodes, space.across_zones); };
     const auto before = places();
     const std::vector<std::string> named = space.nodes;  // some may have left since
     RETURN_IF_ERROR(CheckServing(space));
     RETURN_IF_ERROR(change(space));
-    const Nodes nodes = keeper_.nodes();
+    const Nodes nodes = repairer_.nodes();
     RETURN_IF_ERROR(CheckAsked(space));
     if (space.nodes != named) RETURN_IF_ERROR(CheckNamedNodes(space, nodes));
     return places() == before ? Status() : CheckRoom(space, nodes);
@@ -162,9 +162,9 @@ void Admin::Delete(const std::string& name, bool force, Done done) {
   const auto attempt = [this, name, force](const Done& ended) {
     Result<coord::Space> space = Row(name);
     if (!space.ok()) return ended(space.status());
-    if (space->phase == Phase::kPlanted) return site_.Erase(*space, ended);  // no node serves it
+    if (space->phase == Phase::kRestoring) return site_.Erase(*space, ended);  // no node serves it
     const bool serves = space->phase == Phase::kServing;
-    if (serves && !force && !MajorityIsHeard(space->voters, keeper_.nodes())) {
+    if (serves && !force && !MajorityIsHeard(space->voters, repairer_.nodes())) {
       return ended(Status::FailedPrecondition("quorate: most copies of space " + name +
                                               " cannot be reached: only --force deletes it now"));
     }
@@ -176,24 +176,24 @@ void Admin::Delete(const std::string& name, bool force, Done done) {
   OnTable(attempt, std::move(done));
 }
 
-void Admin::MoveCopy(const std::string& name, const std::string& from, const std::string& to, Done done) {
+void Admin::MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done) {
   const auto move = [this, from, to](coord::Space& space) {
     RETURN_IF_ERROR(CheckServing(space));
-    const Nodes nodes = keeper_.nodes();
+    const Nodes nodes = repairer_.nodes();
     const Result<NodeFacts> source = NodeNamed(nodes, from), target = NodeNamed(nodes, to);
     RETURN_IF_ERROR(source.status());
     RETURN_IF_ERROR(target.status());
-    const ReplicaId copy = coord::CopyOn(source->id, space.wanted);
-    if (!copy) return HasNoCopy(from, space);
-    if (!keeper_.GetsOn(space, nodes)) {
+    const ReplicaId replica = coord::ReplicaOnNode(source->id, space.wanted);
+    if (!replica) return NoReplicaError(from, space);
+    if (!repairer_.GetsOn(space, nodes)) {
       return Status::FailedPrecondition("quorate: space " + space.name +
                                         " cannot move without the nodes that are away (quorate space describe)");
     }
-    if (space.moving() || keeper_.Moving(nodes) >= site_.table().policy().moves_at_once) {
+    if (space.moving() || repairer_.Moving(nodes) >= site_.table().policy().moves_at_once) {
       return Status::ResourceExhausted("quorate: other copies are moving: try again when they have arrived");
     }
-    RETURN_IF_ERROR(Fits(space, *target, copy, nodes));
-    fleet::MoveCopy(space, copy, target->id);
+    RETURN_IF_ERROR(Fits(space, *target, replica, nodes));
+    fleet::MoveReplica(space, replica, target->id);
     return Status::Ok();
   };
   OnRow(name, move, std::move(done));
@@ -203,20 +203,20 @@ void Admin::MoveLeader(const std::string& name, const std::string& to, Done done
   const auto attempt = [this, name, to](const Done& ended) {
     const Result<coord::Space> space = Row(name);
     if (!space.ok()) return ended(space.status());
-    const Result<NodeFacts> node = NodeNamed(keeper_.nodes(), to);
+    const Result<NodeFacts> node = NodeNamed(repairer_.nodes(), to);
     if (!node.ok()) return ended(node.status());
-    if (!coord::CopyOn(node->id, space->wanted)) return ended(HasNoCopy(to, *space));
+    if (!coord::ReplicaOnNode(node->id, space->wanted)) return ended(NoReplicaError(to, *space));
     if (!node->heard) return ended(Status::FailedPrecondition("quorate: node " + to + " cannot be reached"));
-    census_.AskToLead(*space, node->id);
+    collector_.AskToLead(*space, node->id);
     ended({});
   };
   OnTable(attempt, std::move(done));
 }
 
-void Admin::SetPolicy(std::function<Status(coord::FleetPolicy&, const Nodes&)> change, Done done) {
+void Admin::SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done) {
   const auto attempt = [this, change = std::move(change)](const Done& ended) {
-    coord::FleetPolicy policy = site_.table().policy();
-    const Nodes nodes = keeper_.nodes();
+    coord::PlacementPolicy policy = site_.table().policy();
+    const Nodes nodes = repairer_.nodes();
     std::erase_if(policy.draining, [&](ReplicaId node) { return FindNode(nodes, node) == nullptr; });
     const Status changed = change(policy, nodes);
     changed.ok() ? site_.Put(std::move(policy), ended) : ended(changed);
@@ -225,10 +225,10 @@ void Admin::SetPolicy(std::function<Status(coord::FleetPolicy&, const Nodes&)> c
 }
 
 Status Admin::CheckRoomWithout(ReplicaId node) const {
-  Nodes others = keeper_.nodes();
+  Nodes others = repairer_.nodes();
   std::erase_if(others, [node](const NodeFacts& one) { return one.id == node; });
   for (const auto& [group, space] : site_.table().all()) {
-    if (space.phase != coord::Space::Phase::kServing || !coord::CopyOn(node, space.wanted)) continue;
+    if (space.phase != coord::Space::Phase::kServing || !coord::ReplicaOnNode(node, space.wanted)) continue;
     if (CheckRoom(space, others).ok()) continue;
     return Status::FailedPrecondition("quorate: no other node can take its copy of space " + space.name +
                                       ": add a node, or ask for other copies (quorate space update)");
@@ -237,7 +237,7 @@ Status Admin::CheckRoomWithout(ReplicaId node) const {
 }
 
 void Admin::Drain(ReplicaId node, bool drain, Done done) {
-  const auto change = [this, node, drain](coord::FleetPolicy& policy, const Nodes&) {
+  const auto change = [this, node, drain](coord::PlacementPolicy& policy, const Nodes&) {
     std::erase(policy.draining, node);
     if (!drain) return Status::Ok();
     policy.draining.push_back(node);
@@ -247,13 +247,13 @@ void Admin::Drain(ReplicaId node, bool drain, Done done) {
 }
 
 Status Admin::LetLeave(ReplicaId node) {
-  const auto copies = std::ranges::count_if(
-      site_.table().all(), [node](const auto& entry) { return bool(coord::CopyOn(node, entry.second.placed())); });
-  if (copies == 0 || !site_.Hears(node)) return Status::Ok();
+  const auto replica_count = std::ranges::count_if(
+      site_.table().all(), [node](const auto& entry) { return bool(coord::ReplicaOnNode(node, entry.second.placed())); });
+  if (replica_count == 0 || !site_.Hears(node)) return Status::Ok();
   RETURN_IF_ERROR(CheckRoomWithout(node));
   if (std::ranges::count(site_.table().policy().draining, node) == 0) Drain(node, true, [](const Status&) {});
   return Status::FailedPrecondition("quorate: the member is being emptied first (copies of spaces left: " +
-                                    std::to_string(copies) + "): ask again when `quorate space nodes` shows none");
+                                    std::to_string(replica_count) + "): ask again when `quorate space nodes` shows none");
 }
 
 }  // namespace quorate::fleet

@@ -19,7 +19,7 @@ Result<NodeFacts> NodeNamed(const Nodes& nodes, const std::string& name);
 
 class Admin {
  public:
-  Admin(Site& site, Keeper& keeper, Census& census) : site_(site), keeper_(keeper), census_(census) {}
+  Admin(Site& site, ReplicaRepairer& repairer, StatusCollector& collector) : site_(site), repairer_(repairer), collector_(collector) {}
 
   // Of `asked`, name, protocol and "what was asked for" count. No copies: as many as it names nodes, else three, or
   // all nodes where there are fewer.
@@ -27,9 +27,9 @@ class Admin {
   void Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
   void Delete(const std::string& name, bool force, Done done);
   // Between nodes. RESOURCE_EXHAUSTED: not yet; as many move as the policy allows, or this space does.
-  void MoveCopy(const std::string& name, const std::string& from, const std::string& to, Done done);
+  void MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done);
   void MoveLeader(const std::string& name, const std::string& to, Done done);  // done when the leader was asked
-  void SetPolicy(std::function<Status(coord::FleetPolicy&, const Nodes&)> change, Done done);
+  void SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done);
   void Drain(ReplicaId node, bool drain, Done done);
   // Ok if it has no copies, or cannot be reached. Otherwise it is being emptied from now on.
   Status LetLeave(ReplicaId node);
@@ -45,8 +45,8 @@ class Admin {
   Status CheckRoomWithout(ReplicaId node) const;
 
   Site& site_;
-  Keeper& keeper_;
-  Census& census_;
+  ReplicaRepairer& repairer_;
+  StatusCollector& collector_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -14,15 +14,15 @@
 
 namespace quorate::fleet {
 
-class Census final : private ChannelListener {
+class StatusCollector final : private ChannelListener {
  public:
-  Census(Site& site, Copies& copies);
-  ~Census() override;
-  Census(const Census&) = delete;
-  Census& operator=(const Census&) = delete;
+  StatusCollector(Site& site, ReplicaSet& replicas);
+  ~StatusCollector() override;
+  StatusCollector(const StatusCollector&) = delete;
+  StatusCollector& operator=(const StatusCollector&) = delete;
 
   // `only` 0: of all spaces.
-  std::vector<CopyReport> Own(GroupId only = {}) const;
+  std::vector<ReplicaReport> Own(GroupId only = {}) const;
   // Without the nodes that do not answer within a second. `done` may be called from inside.
   void Take(GroupId only, std::function<void(Reports)> done);
   // Whoever leads hands over, if it can.
@@ -36,12 +36,12 @@ class Census final : private ChannelListener {
     env::TimerId timer = 0;
   };
   void OnFrame(ReplicaId node, Bytes body) override;
-  void OnTold(ReplicaId node, std::uint64_t round, std::vector<CopyReport> reports);
+  void OnTold(ReplicaId node, std::uint64_t round, std::vector<ReplicaReport> reports);
   void HandOver(GroupId group, ReplicaId node);
   void Finish(std::uint64_t round);
 
   Site& site_;
-  Copies& copies_;
+  ReplicaSet& replicas_;
   std::map<std::uint64_t, Round> rounds_;
   std::uint64_t last_round_ = 0;
 };

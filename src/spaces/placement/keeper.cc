@@ -11,10 +11,10 @@ namespace {
 constexpr std::uint64_t kNsAMillisecond = 1'000'000;
 constexpr std::uint64_t kWiltsAfterMs = 30'000;  // a restore whose node is silent
 
-std::string NamesOf(const std::vector<ReplicaId>& copies, const Nodes& nodes) {
+std::string NamesOf(const std::vector<ReplicaId>& replicas, const Nodes& nodes) {
   std::string names;
-  for (const ReplicaId copy : copies) {
-    if (const NodeFacts* node = FindNode(nodes, copy)) names.append(names.empty() ? "" : ", ").append(node->name);
+  for (const ReplicaId replica : replicas) {
+    if (const NodeFacts* node = FindNode(nodes, replica)) names.append(names.empty() ? "" : ", ").append(node->name);
   }
   return names;
 }
@@ -27,8 +27,8 @@ std::uint64_t SilentMs(const NodeFacts& node, const std::map<ReplicaId, std::uin
 
 }  // namespace
 
-Nodes Keeper::Members() const {
-  const coord::FleetPolicy& policy = site_.table().policy();
+Nodes ReplicaRepairer::Members() const {
+  const coord::PlacementPolicy& policy = site_.table().policy();
   Nodes nodes;
   for (const coord::MemberInfo& member : site_.first_group.machine().members()) {
     NodeFacts& node = nodes.emplace_back(NodeFacts{member.id, member.name, {}, site_.Hears(member.id)});
@@ -41,29 +41,29 @@ Nodes Keeper::Members() const {
   return nodes;
 }
 
-Nodes Keeper::nodes() const {
+Nodes ReplicaRepairer::nodes() const {
   Nodes nodes = Members();
   for (const auto& [group, space] : site_.table().all()) {
-    for (NodeFacts& node : nodes) node.copies += coord::CopyOn(node.id, space.wanted) ? 1 : 0;
+    for (NodeFacts& node : nodes) node.replica_count += coord::ReplicaOnNode(node.id, space.wanted) ? 1 : 0;
   }
   return nodes;
 }
 
-std::size_t Keeper::Moving(const Nodes& nodes) const {
+std::size_t ReplicaRepairer::Moving(const Nodes& nodes) const {
   return std::ranges::count_if(site_.table().all(), [&](const auto& entry) {
     const coord::Space& space = entry.second;
     return space.phase == coord::Space::Phase::kServing && space.moving() && GetsOn(space, nodes);
   });
 }
 
-bool Keeper::GetsOn(const coord::Space& space, const Nodes& nodes) const {
-  const auto arrives = [&](ReplicaId copy) {
-    return site_.Hears(copy) || std::ranges::binary_search(space.voters, copy);
+bool ReplicaRepairer::GetsOn(const coord::Space& space, const Nodes& nodes) const {
+  const auto arrives = [&](ReplicaId replica) {
+    return site_.Hears(replica) || std::ranges::binary_search(space.voters, replica);
   };
   return MajorityIsHeard(space.voters, nodes) && std::ranges::all_of(space.wanted, arrives);
 }
 
-void Keeper::Tick() {
+void ReplicaRepairer::Tick() {
   if (site_.table().all().empty()) return heard_ns_.clear();
   Nodes members = Members();
   for (const NodeFacts& node : members) {
@@ -77,14 +77,14 @@ void Keeper::Tick() {
   Pass();
 }
 
-void Keeper::Pass() {
+void ReplicaRepairer::Pass() {
   Nodes all = nodes();
   std::size_t moving = Moving(all);
   for (const auto& [group, row] : site_.table().all()) {
     if (row.phase == coord::Space::Phase::kForced) PassOverRemoved(row, all);
-    if (row.phase == coord::Space::Phase::kPlanted) {
-      const auto lost = [&](ReplicaId copy) {
-        const NodeFacts* node = FindNode(all, copy);
+    if (row.phase == coord::Space::Phase::kRestoring) {
+      const auto lost = [&](ReplicaId replica) {
+        const NodeFacts* node = FindNode(all, replica);
         return node == nullptr || node->dead || SilentMs(*node, heard_ns_, site_.now_ns()) >= kWiltsAfterMs;
       };
       // It has served nobody, and must not replace a space when its node is back, long after the restore has failed.
@@ -102,13 +102,13 @@ void Keeper::Pass() {
 }
 
 // They will never say that they have dropped their copies.
-void Keeper::PassOverRemoved(coord::Space space, const Nodes& nodes) {
-  const auto removed = [&](ReplicaId copy) { return FindNode(nodes, copy) == nullptr; };
+void ReplicaRepairer::PassOverRemoved(coord::Space space, const Nodes& nodes) {
+  const auto removed = [&](ReplicaId replica) { return FindNode(nodes, replica) == nullptr; };
   if (std::erase_if(space.wanted, removed) + std::erase_if(space.leaving, removed) == 0) return;
   space.placed().empty() ? site_.Erase(space, Await()) : site_.Put(std::move(space), Await());
 }
 
-Done Keeper::Await() {
+Done ReplicaRepairer::Await() {
   ++awaited_;
   return [this, alive = std::weak_ptr<const bool>(alive_)](const Status&) {
     if (alive.expired()) return;

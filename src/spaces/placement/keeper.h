@@ -14,9 +14,9 @@
 
 namespace quorate::fleet {
 
-class Keeper {
+class ReplicaRepairer {
  public:
-  explicit Keeper(Site& site) : site_(site) {}
+  explicit ReplicaRepairer(Site& site) : site_(site) {}
   void Tick();  // about every 100 ms
   Nodes nodes() const;
   // Spaces that move and can get on: one without its quorum or its newcomer holds no other back.

@@ -13,10 +13,10 @@ std::uint64_t Lot(GroupId group, ReplicaId node) {
   return (mixed ^ (mixed >> 32)) * kOdd;
 }
 
-std::size_t CopiesInZone(const coord::Space& space, const std::string& zone, ReplicaId but, const Nodes& nodes) {
-  return std::ranges::count_if(space.wanted, [&](ReplicaId copy) {
-    const NodeFacts* node = FindNode(nodes, copy);
-    return copy != but && node != nullptr && !zone.empty() && node->zone == zone;
+std::size_t ReplicasInZone(const coord::Space& space, const std::string& zone, ReplicaId but, const Nodes& nodes) {
+  return std::ranges::count_if(space.wanted, [&](ReplicaId replica) {
+    const NodeFacts* node = FindNode(nodes, replica);
+    return replica != but && node != nullptr && !zone.empty() && node->zone == zone;
   });
 }
 
@@ -27,18 +27,18 @@ std::string_view Against(const coord::Space& space, const NodeFacts& node, Repli
   if (!space.nodes.empty() && std::ranges::count(space.nodes, node.name) == 0) return "is not among the space's nodes";
   if (!space.across_zones) return {};
   if (node.zone.empty()) return "is in no zone";
-  return CopiesInZone(space, node.zone, instead_of, nodes) == 0 ? "" : "is in a zone that has a copy";
+  return ReplicasInZone(space, node.zone, instead_of, nodes) == 0 ? "" : "is in a zone that has a copy";
 }
 
 // Zones are kept apart also where the space does not insist.
 const NodeFacts* BestNode(const coord::Space& space, ReplicaId instead_of, const Nodes& nodes) {
   const auto rank = [&](const NodeFacts& node) {
-    return std::tuple(!node.heard || node.quarantined, CopiesInZone(space, node.zone, instead_of, nodes), node.copies,
+    return std::tuple(!node.heard || node.quarantined, ReplicasInZone(space, node.zone, instead_of, nodes), node.replica_count,
                       Lot(space.group, node.id));
   };
   const NodeFacts* best = nullptr;
   for (const NodeFacts& node : nodes) {
-    if (coord::CopyOn(node.id, space.placed()) || !Against(space, node, instead_of, nodes).empty()) continue;
+    if (coord::ReplicaOnNode(node.id, space.placed()) || !Against(space, node, instead_of, nodes).empty()) continue;
     if (best == nullptr || rank(node) < rank(*best)) best = &node;
   }
   return best;
@@ -48,21 +48,21 @@ void InsertSorted(std::vector<ReplicaId>& ids, ReplicaId id) {
   ids.insert(std::ranges::upper_bound(ids, id), id);
 }
 
-void GiveUp(coord::Space& space, ReplicaId copy) {
-  std::erase(space.wanted, copy);
-  InsertSorted(space.leaving, copy);
+void GiveUp(coord::Space& space, ReplicaId replica) {
+  std::erase(space.wanted, replica);
+  InsertSorted(space.leaving, replica);
 }
 
-bool IsMisplaced(const coord::Space& space, ReplicaId copy, const Nodes& nodes) {
-  const NodeFacts* node = FindNode(nodes, copy);
-  return node == nullptr || node->dead || !Against(space, *node, copy, nodes).empty();
+bool IsMisplaced(const coord::Space& space, ReplicaId replica, const Nodes& nodes) {
+  const NodeFacts* node = FindNode(nodes, replica);
+  return node == nullptr || node->dead || !Against(space, *node, replica, nodes).empty();
 }
 
 ReplicaId LeastMissed(const coord::Space& space, const Nodes& nodes) {
-  return *std::ranges::max_element(space.wanted, {}, [&](ReplicaId copy) {
-    const NodeFacts* node = FindNode(nodes, copy);
-    return std::tuple(IsMisplaced(space, copy, nodes), node == nullptr || !node->heard,
-                      !std::ranges::binary_search(space.voters, copy), node == nullptr ? 0 : node->copies);
+  return *std::ranges::max_element(space.wanted, {}, [&](ReplicaId replica) {
+    const NodeFacts* node = FindNode(nodes, replica);
+    return std::tuple(IsMisplaced(space, replica, nodes), node == nullptr || !node->heard,
+                      !std::ranges::binary_search(space.voters, replica), node == nullptr ? 0 : node->replica_count);
   });
 }
 
@@ -70,40 +70,40 @@ Status Fill(coord::Space& space, const Nodes& nodes) {
   space.generation = 1;
   space.wanted.clear();
   space.leaving.clear();
-  while (space.wanted.size() < space.copies) {
+  while (space.wanted.size() < space.replica_count) {
     const NodeFacts* node = BestNode(space, {}, nodes);
     if (node == nullptr) {
-      return Status::FailedPrecondition("quorate: space " + space.name + " wants " + std::to_string(space.copies) +
+      return Status::FailedPrecondition("quorate: space " + space.name + " wants " + std::to_string(space.replica_count) +
                                         (space.across_zones ? " zones" : " nodes") + " for its copies, and " +
                                         std::to_string(space.wanted.size()) + " can take one (quorate space nodes)");
     }
-    InsertSorted(space.wanted, coord::CopyId(node->id, space.generation));
+    InsertSorted(space.wanted, coord::MakeReplicaId(node->id, space.generation));
   }
   return Status::Ok();
 }
 
 }  // namespace
 
-const NodeFacts* FindNode(const Nodes& nodes, ReplicaId node_or_copy) {
+const NodeFacts* FindNode(const Nodes& nodes, ReplicaId node_or_replica) {
   for (const NodeFacts& node : nodes) {
-    if (coord::SeatOf(node.id) == coord::SeatOf(node_or_copy)) return &node;
+    if (coord::NodeTagOf(node.id) == coord::NodeTagOf(node_or_replica)) return &node;
   }
   return nullptr;
 }
 
-bool MajorityIsHeard(const std::vector<ReplicaId>& copies, const Nodes& nodes) {
-  const auto heard = std::ranges::count_if(copies, [&](ReplicaId copy) {
-    const NodeFacts* node = FindNode(nodes, copy);
+bool MajorityIsHeard(const std::vector<ReplicaId>& replicas, const Nodes& nodes) {
+  const auto heard = std::ranges::count_if(replicas, [&](ReplicaId replica) {
+    const NodeFacts* node = FindNode(nodes, replica);
     return node != nullptr && node->heard;
   });
-  return 2 * heard > std::ssize(copies);
+  return 2 * heard > std::ssize(replicas);
 }
 
 Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_of, const Nodes& nodes) {
   std::string_view against = Against(space, node, instead_of, nodes);
   if (node.quarantined) against = "is quarantined";
   if (!node.heard) against = "cannot be reached";
-  if (coord::CopyOn(node.id, space.placed())) against = "has a copy already";
+  if (coord::ReplicaOnNode(node.id, space.placed())) against = "has a copy already";
   if (against.empty()) return Status::Ok();
   return Status::FailedPrecondition("quorate: node " + node.name + " " + std::string(against));
 }
@@ -120,9 +120,9 @@ Status PlaceFirst(coord::Space& space, const Nodes& nodes) {
   return Status::FailedPrecondition("quorate: too few of the nodes for space " + space.name + " can be reached");
 }
 
-void MoveCopy(coord::Space& space, ReplicaId copy, ReplicaId to_node) {
-  GiveUp(space, copy);
-  InsertSorted(space.wanted, coord::CopyId(to_node, ++space.generation));
+void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node) {
+  GiveUp(space, replica);
+  InsertSorted(space.wanted, coord::MakeReplicaId(to_node, ++space.generation));
 }
 
 bool Mend(coord::Space& space, Nodes& nodes) {
@@ -130,20 +130,20 @@ bool Mend(coord::Space& space, Nodes& nodes) {
   const auto add = [&](ReplicaId instead_of) {
     const NodeFacts* node = BestNode(space, instead_of, nodes);
     if (node == nullptr || !node->heard || node->quarantined) return false;
-    InsertSorted(space.wanted, coord::CopyId(node->id, space.generation + 1));
+    InsertSorted(space.wanted, coord::MakeReplicaId(node->id, space.generation + 1));
     return true;
   };
-  while (space.wanted.size() > space.copies) GiveUp(space, LeastMissed(space, nodes));
-  for (const ReplicaId copy : std::vector(space.wanted)) {
-    if (IsMisplaced(space, copy, nodes) && add(copy)) GiveUp(space, copy);
+  while (space.wanted.size() > space.replica_count) GiveUp(space, LeastMissed(space, nodes));
+  for (const ReplicaId replica : std::vector(space.wanted)) {
+    if (IsMisplaced(space, replica, nodes) && add(replica)) GiveUp(space, replica);
   }
-  while (space.wanted.size() < space.copies && add({})) {
+  while (space.wanted.size() < space.replica_count && add({})) {
   }
   if (space.wanted == before) return false;
   ++space.generation;
   for (NodeFacts& node : nodes) {
-    if (coord::CopyOn(node.id, space.wanted)) ++node.copies;
-    if (coord::CopyOn(node.id, before)) --node.copies;
+    if (coord::ReplicaOnNode(node.id, space.wanted)) ++node.replica_count;
+    if (coord::ReplicaOnNode(node.id, before)) --node.replica_count;
   }
   return true;
 }

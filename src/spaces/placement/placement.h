@@ -23,14 +23,14 @@ struct NodeFacts {
   bool heard = true;
   bool dead = false;  // not heard for FleetPolicy::replace_after_ms
   bool draining = false;
-  std::uint64_t copies = 0;  // wanted there
+  std::uint64_t replica_count = 0;  // wanted there
   bool quarantined = false;  // Its replica of the system group is, so it starts no new replica.
   friend bool operator==(const NodeFacts&, const NodeFacts&) = default;
 };
 using Nodes = std::vector<NodeFacts>;
 
-const NodeFacts* FindNode(const Nodes& nodes, ReplicaId node_or_copy);  // null: it is no member
-bool MajorityIsHeard(const std::vector<ReplicaId>& copies, const Nodes& nodes);
+const NodeFacts* FindNode(const Nodes& nodes, ReplicaId node_or_replica);  // null: it is no member
+bool MajorityIsHeard(const std::vector<ReplicaId>& replicas, const Nodes& nodes);
 
 // Whether `node` may have a copy beside the wanted ones but `instead_of`; if not, why.
 Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_of, const Nodes& nodes);
@@ -39,7 +39,7 @@ Status CheckRoom(const coord::Space& space, const Nodes& nodes);
 
 // Each makes the space's next generation.
 Status PlaceFirst(coord::Space& space, const Nodes& nodes);
-void MoveCopy(coord::Space& space, ReplicaId copy, ReplicaId to_node);
+void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node);
 // Towards what it asks for, as far as the nodes allow now; their `copies` follow. False: it is as before.
 bool Mend(coord::Space& space, Nodes& nodes);
 

@@ -22,26 +22,26 @@ Nodes InZones(std::string_view zones) {
 coord::Space On(std::string_view nodes, std::uint64_t group = 2) {
   coord::Space space;
   space.group = GroupId(group);
-  space.copies = nodes.size();
+  space.replica_count = nodes.size();
   space.generation = 1;
-  for (const char node : nodes) space.wanted.push_back(coord::CopyId(ReplicaId(node - '0'), 1));
+  for (const char node : nodes) space.wanted.push_back(coord::MakeReplicaId(ReplicaId(node - '0'), 1));
   space.first = space.voters = space.wanted;
   return space;
 }
 
-std::string Seats(const std::vector<ReplicaId>& copies) {
-  std::string seats;
-  for (const ReplicaId copy : copies) seats += std::to_string(coord::SeatOf(copy).value);
-  return seats;
+std::string NodeTags(const std::vector<ReplicaId>& replicas) {
+  std::string tags;
+  for (const ReplicaId replica : replicas) tags += std::to_string(coord::NodeTagOf(replica).value);
+  return tags;
 }
 
 TEST(Placement, ZonesComeBeforeTheNumberOfCopiesAndOnlyWhoInsistsIsRefused) {
   Nodes nodes = InZones("aaab");
-  nodes[0].copies = 5;
-  nodes[3].copies = 9;
+  nodes[0].replica_count = 5;
+  nodes[3].replica_count = 9;
   coord::Space space = On("123");
   ASSERT_TRUE(PlaceFirst(space, nodes).ok());
-  EXPECT_EQ(Seats(space.wanted), "234");
+  EXPECT_EQ(NodeTags(space.wanted), "234");
   space.across_zones = true;
   EXPECT_FALSE(CheckRoom(space, nodes).ok());
 }
@@ -55,8 +55,8 @@ TEST(Placement, ADeadNodesCopyIsGivenUpOnlyForAnother) {
   EXPECT_FALSE(Mend(space, nodes));
   nodes[3].zone = "a";
   ASSERT_TRUE(Mend(space, nodes));
-  EXPECT_EQ(Seats(space.wanted), "234");
-  EXPECT_EQ(Seats(space.leaving), "1");
+  EXPECT_EQ(NodeTags(space.wanted), "234");
+  EXPECT_EQ(NodeTags(space.leaving), "1");
   EXPECT_EQ(coord::GenerationOf(space.wanted.back()), 2u);
   EXPECT_FALSE(Mend(space, nodes));
 }
@@ -76,15 +76,15 @@ TEST(Placement, ANodeGetsNoCopyWhileItsFormerOneLeaves) {
   Nodes nodes = InZones("aaa");
   coord::Space space = On("123");
   nodes[1].heard = false;
-  space.copies = 2;
+  space.replica_count = 2;
   ASSERT_TRUE(Mend(space, nodes));
-  EXPECT_EQ(Seats(space.leaving), "2");
+  EXPECT_EQ(NodeTags(space.leaving), "2");
   nodes[1].heard = true;
-  space.copies = 3;
+  space.replica_count = 3;
   EXPECT_FALSE(Mend(space, nodes));
   space.leaving.clear();
   ASSERT_TRUE(Mend(space, nodes));
-  EXPECT_EQ(space.wanted.back(), coord::CopyId(ReplicaId(2), 3));
+  EXPECT_EQ(space.wanted.back(), coord::MakeReplicaId(ReplicaId(2), 3));
 }
 
 TEST(Balance, FillsNewNodesAndComesToRest) {
@@ -93,14 +93,14 @@ TEST(Balance, FillsNewNodesAndComesToRest) {
   Reports reports;
   for (GroupId group(2); group.value < 102; group = group.Next()) {
     spaces[group] = On("123", group.value);
-    reports[group] = {{.group = group, .copy = spaces[group].wanted[0], .leads = true}};
+    reports[group] = {{.group = group, .replica = spaces[group].wanted[0], .leads = true}};
   }
   for (int round = 0; round < 2; ++round) {
     for (const PlannedMove& move : PlanBalance(spaces, nodes, reports)) {
       coord::Space& space = spaces[move.group];
-      ReplicaId& leader = reports[move.group][0].copy;
-      if (!move.leader) MoveCopy(space, coord::CopyOn(move.from, space.wanted), move.to);
-      leader = coord::CopyOn(move.leader ? move.to : leader, space.wanted);
+      ReplicaId& leader = reports[move.group][0].replica;
+      if (!move.leader) MoveReplica(space, coord::ReplicaOnNode(move.from, space.wanted), move.to);
+      leader = coord::ReplicaOnNode(move.leader ? move.to : leader, space.wanted);
       if (!leader) leader = space.wanted[0];
       space.voters = space.wanted;
       space.leaving.clear();
@@ -108,12 +108,12 @@ TEST(Balance, FillsNewNodesAndComesToRest) {
   }
   EXPECT_TRUE(PlanBalance(spaces, nodes, reports).empty());
   for (const NodeFacts& node : nodes) {
-    int copies = 0, leaders = 0;
+    int replicas = 0, leaders = 0;
     for (const auto& [group, space] : spaces) {
-      copies += coord::CopyOn(node.id, space.wanted) ? 1 : 0;
-      leaders += coord::CopyOn(node.id, {reports[group][0].copy}) ? 1 : 0;
+      replicas += coord::ReplicaOnNode(node.id, space.wanted) ? 1 : 0;
+      leaders += coord::ReplicaOnNode(node.id, {reports[group][0].replica}) ? 1 : 0;
     }
-    EXPECT_NEAR(copies, 60, 1);
+    EXPECT_NEAR(replicas, 60, 1);
     EXPECT_NEAR(leaders, 20, 2);
   }
 }
@@ -124,7 +124,7 @@ TEST(Balance, PartsTwoBusySpaces) {
   for (GroupId group(2); group.value < 6; group = group.Next()) {
     const bool busy = group.value < 4;
     spaces[group] = On(busy ? "1" : "2", group.value);
-    reports[group] = {{.group = group, .copy = spaces[group].wanted[0], .leads = true, .load = busy ? 5'000u : 0}};
+    reports[group] = {{.group = group, .replica = spaces[group].wanted[0], .leads = true, .load = busy ? 5'000u : 0}};
   }
   const std::vector<PlannedMove> moves = PlanBalance(spaces, InZones("aa"), reports);
   ASSERT_EQ(moves.size(), 2u);
@@ -133,7 +133,7 @@ TEST(Balance, PartsTwoBusySpaces) {
 }
 
 TEST(FleetBytes, NeverChange) {
-  const std::string copy = "\x81\x80\x80\x80\x80\x20", one = "\1" + copy;
+  const std::string replica = "\x81\x80\x80\x80\x80\x20", one = "\1" + replica;
   coord::Space space = On("1");
   space.version = 3;
   space.name = "s";
@@ -146,9 +146,9 @@ TEST(FleetBytes, NeverChange) {
   for (std::size_t size = 0; size <= row.size(); ++size) {
     EXPECT_EQ(coord::SpaceIn(row.substr(0, size)).has_value(), size == row.size());
   }
-  EXPECT_EQ(coord::RowOf(coord::FleetPolicy{2, 3, 4, {{"n", "z"}}, {ReplicaId(5)}}), "\1\2\3\4\1\1n\1z\1\5");
-  EXPECT_EQ(coord::RowOf(coord::Charter{2, space.wanted, true}), "\1\2" + one + "\1");
-  EXPECT_EQ(EncodeCopySpec(SpecOf(space, space.wanted[0])).view(), "\1\2\1s\1" + copy + one);
+  EXPECT_EQ(coord::RowOf(coord::PlacementPolicy{2, 3, 4, {{"n", "z"}}, {ReplicaId(5)}}), "\1\2\3\4\1\1n\1z\1\5");
+  EXPECT_EQ(coord::RowOf(coord::DesiredConfig{2, space.wanted, true}), "\1\2" + one + "\1");
+  EXPECT_EQ(EncodeReplicaSpec(SpecOf(space, space.wanted[0])).view(), "\1\2\1s\1" + replica + one);
 }
 
 }  // namespace

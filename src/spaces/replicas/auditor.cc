@@ -62,21 +62,21 @@ bool DecodeAuditFields(coord::BodyReader* in, Fields*... fields) {
 
 }  // namespace
 
-ReplicaAuditor::ReplicaAuditor(Site& site, Copies& copies, std::string build, OnOutvoted on_outvoted)
-    : site_(site), copies_(copies), build_(std::move(build)), on_outvoted_(std::move(on_outvoted)) {
+ReplicaAuditor::ReplicaAuditor(Site& site, ReplicaSet& replicas, std::string build, OnOutvoted on_outvoted)
+    : site_(site), replicas_(replicas), build_(std::move(build)), on_outvoted_(std::move(on_outvoted)) {
   site_.router.Listen(Channel::kAudit, this);
-  copies_.Observe(this);
+  replicas_.Observe(this);
 }
 
 ReplicaAuditor::~ReplicaAuditor() {
-  copies_.StopObserving(this);
+  replicas_.StopObserving(this);
   site_.router.Listen(Channel::kAudit, nullptr);
 }
 
 LocalHashes ReplicaAuditor::HashesOf(GroupId group) const {
-  if (group == coord::kFleetGroup) return LocalHashesOf(site_.first_group.group());
-  const Copy* copy = copies_.Find(group);
-  return copy == nullptr ? LocalHashes() : copy->hashes();
+  if (group == coord::kSystemGroup) return LocalHashesOf(site_.first_group.group());
+  const Replica* replica = replicas_.Find(group);
+  return replica == nullptr ? LocalHashes() : replica->hashes();
 }
 
 // ---- asking
@@ -85,7 +85,7 @@ void ReplicaAuditor::Tick() {
   if (site_.now_ns() < next_round_ns_) return;
   next_round_ns_ = site_.now_ns() + kAuditIntervalNs;
   const LogIndex applied = site_.first_group.machine().applied();
-  if (std::exchange(system_group_asked_, applied) != applied) unsettled_.try_emplace(coord::kFleetGroup);
+  if (std::exchange(system_group_asked_, applied) != applied) unsettled_.try_emplace(coord::kSystemGroup);
   ForgetRemovedReplicas();
   if (!unsettled_.empty()) {
     for (const ReplicaId node : peers_) Ask(node);
@@ -126,8 +126,8 @@ void ReplicaAuditor::Ask(ReplicaId node) {
 }
 
 void ReplicaAuditor::UnsettleAll() {
-  unsettled_.try_emplace(coord::kFleetGroup);
-  for (const auto& [group, copy] : copies_.all()) unsettled_.try_emplace(group);
+  unsettled_.try_emplace(coord::kSystemGroup);
+  for (const auto& [group, replica] : replicas_.all()) unsettled_.try_emplace(group);
 }
 
 void ReplicaAuditor::OnLinkUp(ReplicaId node) {
@@ -149,9 +149,9 @@ void ReplicaAuditor::OnTableChanged() {
   if (!site_.TableIsOfThisLife()) UnsettleAll();
 }
 
-void ReplicaAuditor::OnCopyEnds(Copy& copy) {
-  unsettled_.erase(copy.spec().group);
-  differing_.erase(copy.spec().group);
+void ReplicaAuditor::OnReplicaStopping(Replica& replica) {
+  unsettled_.erase(replica.spec().group);
+  differing_.erase(replica.spec().group);
 }
 
 // ---- answering
@@ -177,15 +177,15 @@ ReplicaAuditor::Answer ReplicaAuditor::AnswerTo(const Question& question) const 
   Answer answer{build_, {}, {}};
   for (const std::vector<GroupId>* groups : {&question.listed, &question.unlisted}) {
     for (const GroupId group : *groups) {
-      if (group == coord::kFleetGroup) {
+      if (group == coord::kSystemGroup) {
         answer.replicas.push_back(audited(group, site_.self, site_.first_group.group().quarantined()));
-      } else if (const Copy* copy = copies_.Find(group)) {
-        answer.replicas.push_back(audited(group, copy->spec().self, copy->withdrawal() == Copy::Withdrawal::kDiverged));
+      } else if (const Replica* local = replicas_.Find(group)) {
+        answer.replicas.push_back(audited(group, local->spec().self, local->withdrawal() == Replica::Withdrawal::kDiverged));
       }
     }
   }
   // Group ids are never reused. So if a table that is at least as new as the sender's lacks a row, it was deleted.
-  const bool trusted = !site_.first_group.group().quarantined() && !differing_.contains(coord::kFleetGroup);
+  const bool trusted = !site_.first_group.group().quarantined() && !differing_.contains(coord::kSystemGroup);
   if (!trusted || site_.first_group.machine().applied() < question.table_index) return answer;
   for (const GroupId group : question.listed) {
     const coord::Space* row = site_.table().Find(group);
@@ -197,9 +197,9 @@ ReplicaAuditor::Answer ReplicaAuditor::AnswerTo(const Question& question) const 
 // ---- comparing
 
 void ReplicaAuditor::OnAnswer(ReplicaId node, Answer answer) {
-  for (const GroupId group : answer.deleted) copies_.Withdraw(group, Copy::Withdrawal::kDeleted);
+  for (const GroupId group : answer.deleted) replicas_.Withdraw(group, Replica::Withdrawal::kDeleted);
   for (AuditedReplica& replica : answer.replicas) {
-    if (replica.group == coord::kFleetGroup) {
+    if (replica.group == coord::kSystemGroup) {
       site_.quarantined_nodes.erase(node);
       if (replica.points.empty()) site_.quarantined_nodes.insert(node);
     }
@@ -216,7 +216,7 @@ void ReplicaAuditor::OnAnswer(ReplicaId node, Answer answer) {
 
 void ReplicaAuditor::Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& heard) {
   const HashComparison comparison = CompareHashes(HashesOf(group), heard);
-  if (group == coord::kFleetGroup) system_group_agreed_ = std::max(system_group_agreed_, comparison.agreed);
+  if (group == coord::kSystemGroup) system_group_agreed_ = std::max(system_group_agreed_, comparison.agreed);
   if (comparison.different.empty()) {
     differing_.erase(group);
     return;

@@ -25,13 +25,13 @@
 
 namespace quorate::fleet {
 
-class ReplicaAuditor final : private ChannelListener, private CopiesObserver {
+class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver {
  public:
   using OnOutvoted = std::function<void(GroupId, const HashComparison&)>;
 
   // `build` names this program's version and commit. `on_outvoted` is called after each comparison in which a majority
   // contradicts a local replica. REQUIRES that the router has not been started.
-  ReplicaAuditor(Site& site, Copies& copies, std::string build, OnOutvoted on_outvoted);
+  ReplicaAuditor(Site& site, ReplicaSet& replicas, std::string build, OnOutvoted on_outvoted);
   ~ReplicaAuditor() override;
   ReplicaAuditor(const ReplicaAuditor&) = delete;
   ReplicaAuditor& operator=(const ReplicaAuditor&) = delete;
@@ -51,10 +51,10 @@ class ReplicaAuditor final : private ChannelListener, private CopiesObserver {
   void OnFrame(ReplicaId node, Bytes body) override;
   void OnLinkUp(ReplicaId node) override;
   void OnLinkDown(ReplicaId node) override;
-  void OnApplied(Copy& copy) override { unsettled_.try_emplace(copy.spec().group); }
-  void OnReport(Copy& copy) override { OnApplied(copy); }
+  void OnApplied(Replica& replica) override { unsettled_.try_emplace(replica.spec().group); }
+  void OnReport(Replica& replica) override { OnApplied(replica); }
   void OnTableChanged() override;
-  void OnCopyEnds(Copy& copy) override;
+  void OnReplicaStopping(Replica& replica) override;
 
   LocalHashes HashesOf(GroupId group) const;
   void ForgetRemovedReplicas();
@@ -66,7 +66,7 @@ class ReplicaAuditor final : private ChannelListener, private CopiesObserver {
   void Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& heard);
 
   Site& site_;
-  Copies& copies_;
+  ReplicaSet& replicas_;
   const std::string build_;
   const OnOutvoted on_outvoted_;
   std::set<ReplicaId> peers_;                                     // The linked nodes that run an auditor.

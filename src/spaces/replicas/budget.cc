@@ -14,27 +14,27 @@ constexpr std::uint64_t kBusyWeight = 16;  // an idle space's is 1
 
 }  // namespace
 
-Budget::Budget(Site& site, Copies& copies) : site_(site), copies_(copies) {
-  copies_.Observe(this);
+Budget::Budget(Site& site, ReplicaSet& replicas) : site_(site), replicas_(replicas) {
+  replicas_.Observe(this);
 }
 
-void Budget::OnCopyBegun(Copy& copy) {
-  copy.host().machine().LimitCache(site_.options.cache_bytes / (kBusyWeight + copies_.all().size()));
-  OnStirred(copy);
+void Budget::OnReplicaStarted(Replica& replica) {
+  replica.host().machine().LimitCache(site_.options.cache_bytes / (kBusyWeight + replicas_.all().size()));
+  OnStirred(replica);
 }
 
-void Budget::OnReport(Copy& copy) {
+void Budget::OnReport(Replica& replica) {
   written_ = true;
-  OnStirred(copy);
+  OnStirred(replica);
 }
 
-void Budget::OnCopyEnds(Copy& copy) {
-  flushing_.erase(copy.spec().group);
+void Budget::OnReplicaStopping(Replica& replica) {
+  flushing_.erase(replica.spec().group);
   divided_ = false;
 }
 
 void Budget::Tick() {
-  if (copies_.all().empty()) return;
+  if (replicas_.all().empty()) return;
   if (written_) BoundBacklog();
   if (++ticks_ % kTicksASecond != 0) return;
   Measure();
@@ -45,17 +45,17 @@ void Budget::Tick() {
 void Budget::Measure() {
   divided_ = divided_ && lively_.empty();
   std::erase_if(lively_, [this](GroupId group) {
-    Copy* copy = copies_.Find(group);
-    return copy == nullptr || !copy->Measure();
+    Replica* replica = replicas_.Find(group);
+    return replica == nullptr || !replica->Measure();
   });
 }
 
 void Budget::BoundBacklog() {
   std::vector<std::pair<std::uint64_t, GroupId>> backlogs;
   std::uint64_t sum = 0;
-  for (const auto& [group, copy] : copies_.all()) {
-    copy->Hold(false);
-    sum += backlogs.emplace_back(copy->backlog_bytes(), group).first;
+  for (const auto& [group, replica] : replicas_.all()) {
+    replica->Hold(false);
+    sum += backlogs.emplace_back(replica->backlog_bytes(), group).first;
   }
   const std::uint64_t bound = site_.options.backlog_bytes;
   written_ = sum > bound;
@@ -65,7 +65,7 @@ void Budget::BoundBacklog() {
   for (const auto& [bytes, group] : backlogs) {
     if (sum <= bound / 2) break;
     sum -= bytes;
-    copies_.Find(group)->Hold(hold);
+    replicas_.Find(group)->Hold(hold);
     Flush(group, false);
   }
 }
@@ -73,37 +73,37 @@ void Budget::BoundBacklog() {
 void Budget::DivideCache() {
   struct Need {
     std::uint64_t bytes, weight;
-    Copy* copy;
+    Replica* replica;
   };
   std::vector<Need> needs;
   std::uint64_t weights = 0;
   std::uint64_t left = site_.options.cache_bytes;
-  const std::uint64_t to_grow = left / (4 * copies_.all().size());
-  for (const auto& [group, copy] : copies_.all()) {
-    needs.push_back({2 * copy->size_bytes() + to_grow, copy->load() == 0 ? 1 : kBusyWeight, copy.get()});
+  const std::uint64_t to_grow = left / (4 * replicas_.all().size());
+  for (const auto& [group, replica] : replicas_.all()) {
+    needs.push_back({2 * replica->size_bytes() + to_grow, replica->load() == 0 ? 1 : kBusyWeight, replica.get()});
     weights += needs.back().weight;
   }
   std::ranges::stable_sort(needs, {}, [](const Need& need) { return need.bytes / need.weight; });
   for (const Need& need : needs) {
     const std::uint64_t given = std::min(need.bytes, left / weights * need.weight);
-    need.copy->Tell([given](host::GroupHost& host) { host.machine().LimitCache(given); });
+    need.replica->Tell([given](host::GroupHost& host) { host.machine().LimitCache(given); });
     left -= given;
     weights -= need.weight;
   }
 }
 
 void Budget::Tell(GroupId group, std::function<void(host::GroupHost&)> task) const {
-  if (group == coord::kFleetGroup) return task(site_.first_group);
-  if (Copy* copy = copies_.Find(group)) copy->Tell(std::move(task));
+  if (group == coord::kSystemGroup) return task(site_.first_group);
+  if (Replica* replica = replicas_.Find(group)) replica->Tell(std::move(task));
 }
 
 void Budget::Flush(GroupId group, bool release) {
-  const Copy* copy = copies_.Find(group);
-  if ((copy == nullptr && group != coord::kFleetGroup) || !flushing_.insert(group).second) return;
+  const Replica* replica = replicas_.Find(group);
+  if ((replica == nullptr && group != coord::kSystemGroup) || !flushing_.insert(group).second) return;
   const auto flushed = [this, group, release, alive = std::weak_ptr<const bool>(alive_)] {
     if (!alive.expired()) OnFlushed(group, release);
   };
-  Tell(group, [flushed, strand = copy == nullptr ? nullptr : &copy->strand()](host::GroupHost& host) {
+  Tell(group, [flushed, strand = replica == nullptr ? nullptr : &replica->strand()](host::GroupHost& host) {
     host.machine().FlushAll(
         [flushed, strand](const Status&) { strand == nullptr ? flushed() : strand->ToHome(flushed); });
   });

@@ -16,21 +16,21 @@
 
 namespace quorate::fleet {
 
-class Budget final : private CopiesObserver {
+class Budget final : private ReplicaSetObserver {
  public:
-  Budget(Site& site, Copies& copies);
-  ~Budget() override { copies_.StopObserving(this); }
+  Budget(Site& site, ReplicaSet& replicas);
+  ~Budget() override { replicas_.StopObserving(this); }
   Budget(const Budget&) = delete;
   Budget& operator=(const Budget&) = delete;
 
   void Tick();  // about every 100 ms
 
  private:
-  void OnCopyBegun(Copy& copy) override;
-  void OnApplied(Copy&) override { written_ = true; }
-  void OnStirred(Copy& copy) override { lively_.insert(copy.spec().group); }
-  void OnReport(Copy& copy) override;
-  void OnCopyEnds(Copy& copy) override;
+  void OnReplicaStarted(Replica& replica) override;
+  void OnApplied(Replica&) override { written_ = true; }
+  void OnStirred(Replica& replica) override { lively_.insert(replica.spec().group); }
+  void OnReport(Replica& replica) override;
+  void OnReplicaStopping(Replica& replica) override;
   void Measure();
   void BoundBacklog();
   void DivideCache();
@@ -39,7 +39,7 @@ class Budget final : private CopiesObserver {
   void Tell(GroupId group, std::function<void(host::GroupHost&)> task) const;
 
   Site& site_;
-  Copies& copies_;
+  ReplicaSet& replicas_;
   std::uint64_t ticks_ = 0;
   bool written_ = false;      // since the backlog was last found within its bound
   bool divided_ = false;      // the cache, and all have slept since

@@ -14,51 +14,51 @@ constexpr std::uint64_t kDropAgainNs = 1'000'000'000;
 }  // namespace
 
 template <class Task>
-auto Copies::WhileRunning(Task task) {
+auto ReplicaSet::WhileRunning(Task task) {
   return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](const auto&... told) {
     if (!alive.expired()) task(told...);
   };
 }
 
-Copies::Copies(Site& site) : site_(site) {
-  site_.router.Listen(Channel::kCopies, this);
+ReplicaSet::ReplicaSet(Site& site) : site_(site) {
+  site_.router.Listen(Channel::kReplicas, this);
 }
 
-Copies::~Copies() {
-  site_.router.Listen(Channel::kCopies, nullptr);
+ReplicaSet::~ReplicaSet() {
+  site_.router.Listen(Channel::kReplicas, nullptr);
 }
 
-Status Copies::Open() {
+Status ReplicaSet::Open() {
   const std::map<GroupId, Bytes> begun = site_.node.log.groups();
   for (const auto& [group, encoded] : begun) {
-    const std::optional<CopySpec> spec = DecodeCopySpec(encoded);
+    const std::optional<ReplicaSpec> spec = DecodeReplicaSpec(encoded);
     if (!spec || spec->group != group) {
       return Status::DataLoss("what the log says of group " + std::to_string(group.value) + " is of a newer format");
     }
     Run(*spec);
   }
   for (const GroupId group : site_.store.groups()) {
-    if (group != coord::kFleetGroup && !begun.contains(group)) DropRows(group);
+    if (group != coord::kSystemGroup && !begun.contains(group)) DropRows(group);
   }
   return Status::Ok();
 }
 
-Copy* Copies::Find(GroupId group) const {
+Replica* ReplicaSet::Find(GroupId group) const {
   const auto found = running_.find(group);
   return found == running_.end() ? nullptr : found->second.get();
 }
 
-void Copies::Withdraw(GroupId group, Copy::Withdrawal why) {
-  Copy* copy = Find(group);
-  if (copy == nullptr || copy->withdrawal() >= why) return;
-  copy->strand().Recall();
-  copy->Withdraw(why);
-  for (CopiesObserver* observer : observers_) observer->OnWithdrawn(*copy);
+void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal why) {
+  Replica* replica = Find(group);
+  if (replica == nullptr || replica->withdrawal() >= why) return;
+  replica->strand().Recall();
+  replica->Withdraw(why);
+  for (ReplicaSetObserver* observer : observers_) observer->OnWithdrawn(*replica);
 }
 
 // ---- following the table
 
-void Copies::Look() {
+void ReplicaSet::Look() {
   const Seen now{site_.table().changes(), site_.first_group.machine().feature_level(), site_.TableIsOfThisLife()};
   if ((now == seen_ && !look_again_) || alive_ == nullptr) return;
   const Seen before = std::exchange(seen_, now);
@@ -72,20 +72,20 @@ void Copies::Look() {
   }
   if (now.of_this_life || QUORATE_BUG(fleet_copy_returns_under_its_id)) Follow();
   if (now == before) return;
-  for (CopiesObserver* observer : observers_) observer->OnTableChanged();
+  for (ReplicaSetObserver* observer : observers_) observer->OnTableChanged();
 }
 
-bool Copies::IsPlaced(const CopySpec& spec) const {
+bool ReplicaSet::IsPlaced(const ReplicaSpec& spec) const {
   const coord::Space* space = site_.table().Find(spec.group);
   if (space == nullptr || space->phase == coord::Space::Phase::kForced) return false;
-  return coord::CopyOn(site_.self, space->wanted) == spec.self ||
-         (coord::CopyOn(site_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
+  return coord::ReplicaOnNode(site_.self, space->wanted) == spec.self ||
+         (coord::ReplicaOnNode(site_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
 }
 
-void Copies::Follow() {
+void ReplicaSet::Follow() {
   std::vector<GroupId> over;
-  for (const auto& [group, copy] : running_) {
-    if (!IsPlaced(copy->spec())) over.push_back(group);
+  for (const auto& [group, replica] : running_) {
+    if (!IsPlaced(replica->spec())) over.push_back(group);
   }
   for (const auto& [group, broken] : broken_) {
     if (busy_.contains(group)) continue;
@@ -100,9 +100,9 @@ void Copies::Follow() {
   for (const auto& [group, space] : site_.table().all()) {
     if (running_.contains(group) || broken_.contains(group) || busy_.contains(group)) continue;
     // Also one that is leaving before it ever began: the group may need its vote to let it go.
-    const ReplicaId own = coord::CopyOn(site_.self, space.placed());
+    const ReplicaId own = coord::ReplicaOnNode(site_.self, space.placed());
     if (!own) continue;
-    if (space.phase == coord::Space::Phase::kForced || space.phase == coord::Space::Phase::kPlanted) {
+    if (space.phase == coord::Space::Phase::kForced || space.phase == coord::Space::Phase::kRestoring) {
       SignOff(space, own);  // who planted it was an earlier life
     } else {
       Begin(SpecOf(space, own));
@@ -110,20 +110,20 @@ void Copies::Follow() {
   }
 }
 
-void Copies::Finished(GroupId group) {
+void ReplicaSet::Finished(GroupId group) {
   busy_.erase(group);
   look_again_ = true;
 }
 
-void Copies::Begin(const CopySpec& spec) {
+void ReplicaSet::Begin(const ReplicaSpec& spec) {
   busy_.insert(spec.group);
-  site_.node.log.Begin(spec.group, EncodeCopySpec(spec), WhileRunning([this, spec] {
+  site_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), WhileRunning([this, spec] {
                          Finished(spec.group);
                          Run(spec);
                        }));
 }
 
-void Copies::Plant(const CopySpec& spec, consensus::SnapshotMeta state) {
+void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta state) {
   if (alive_ == nullptr) return;
   consensus::WriteBatch batch;
   batch.seq = PersistSeq(1);
@@ -133,44 +133,44 @@ void Copies::Plant(const CopySpec& spec, consensus::SnapshotMeta state) {
   Begin(spec);
 }
 
-void Copies::Run(const CopySpec& spec) {
-  const auto applied = [this](Copy& copy) {
-    if (!ending_.contains(copy.spec().group)) TellApplied(copy);
+void ReplicaSet::Run(const ReplicaSpec& spec) {
+  const auto applied = [this](Replica& replica) {
+    if (!ending_.contains(replica.spec().group)) TellApplied(replica);
   };
-  const auto stirred = [this](Copy& copy) {
-    for (CopiesObserver* observer : observers_) observer->OnStirred(copy);
+  const auto stirred = [this](Replica& replica) {
+    for (ReplicaSetObserver* observer : observers_) observer->OnStirred(replica);
   };
   const auto damaged = [this, group = spec.group](const Status& why) {
     site_.node.executor.Post(WhileRunning([this, group, why] {
-      if (const Copy* copy = Find(group)) Break(copy->spec(), why);
+      if (const Replica* replica = Find(group)) Break(replica->spec(), why);
     }));
   };
-  Result<std::unique_ptr<Copy>> opened = Copy::Open(site_, spec, {applied, stirred, damaged});
+  Result<std::unique_ptr<Replica>> opened = Replica::Open(site_, spec, {applied, stirred, damaged});
   if (!opened.ok()) return Break(spec, opened.status());
-  Copy& copy = *(running_[spec.group] = *std::move(opened));
+  Replica& replica = *(running_[spec.group] = *std::move(opened));
   followed_[spec.group] = 0;
-  if (const coord::Space* space = site_.table().Find(spec.group)) copy.Follow(*space);
-  for (CopiesObserver* observer : observers_) observer->OnCopyBegun(copy);
+  if (const coord::Space* space = site_.table().Find(spec.group)) replica.Follow(*space);
+  for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStarted(replica);
 }
 
-void Copies::TellApplied(Copy& copy) {
-  for (CopiesObserver* observer : observers_) observer->OnApplied(copy);
+void ReplicaSet::TellApplied(Replica& replica) {
+  for (ReplicaSetObserver* observer : observers_) observer->OnApplied(replica);
 }
 
-void Copies::OnReport(GroupId group, const Copy::Figures& figures) {
-  Copy& copy = *running_.at(group);
-  copy.OnReport(figures);
-  for (CopiesObserver* observer : observers_) observer->OnReport(copy);
+void ReplicaSet::OnReport(GroupId group, const Replica::Figures& figures) {
+  Replica& replica = *running_.at(group);
+  replica.OnReport(figures);
+  for (ReplicaSetObserver* observer : observers_) observer->OnReport(replica);
 }
 
-void Copies::Break(const CopySpec& spec, const Status& why) {
+void ReplicaSet::Break(const ReplicaSpec& spec, const Status& why) {
   LogError("the copy of space " + spec.name + " does not open: " + why.message());
   if (running_.contains(spec.group)) End(spec.group);
   broken_[spec.group] = {spec, why};
 }
 
 // Once the others can do without it. The space then has a copy too few, and the keeper places one.
-void Copies::Renounce(const CopySpec& spec) {
+void ReplicaSet::Renounce(const ReplicaSpec& spec) {
   coord::Space space = *site_.table().Find(spec.group);
   const auto others =
       std::ranges::count_if(space.voters, [this](ReplicaId voter) { return site_.router.Hears(voter); });
@@ -182,37 +182,37 @@ void Copies::Renounce(const CopySpec& spec) {
   site_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { Finished(group); }));
 }
 
-void Copies::End(GroupId group) {
+void ReplicaSet::End(GroupId group) {
   busy_.insert(group);
   if (broken_.erase(group) != 0) return Forget(group);
-  Copy& copy = *ending_.insert(running_.extract(group)).position->second;
-  copy.strand().Recall();
+  Replica& replica = *ending_.insert(running_.extract(group)).position->second;
+  replica.strand().Recall();
   followed_.erase(group);
-  for (CopiesObserver* observer : observers_) observer->OnCopyEnds(copy);
-  copy.links().Cut();
-  copy.host().group().Abandon();
+  for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStopping(replica);
+  replica.links().Cut();
+  replica.host().group().Abandon();
   const coord::Space* space = site_.table().Find(group);
   const bool forced = space != nullptr && space->phase == coord::Space::Phase::kForced;
-  if (forced || copy.host().machine().spaces().charter().closed) copy.KeepLast([](const Status&) {});
+  if (forced || replica.host().machine().spaces().desired_config().closed) replica.KeepLast([](const Status&) {});
   Linger(group);
 }
 
-void Copies::Linger(GroupId group) {
+void ReplicaSet::Linger(GroupId group) {
   site_.node.executor.After(site_.options.linger_ns, WhileRunning([this, group] {
-                              Copy& copy = *ending_.at(group);
-                              if (copy.keeping()) return Linger(group);
-                              copy.host().group().Abandon();
+                              Replica& replica = *ending_.at(group);
+                              if (replica.keeping()) return Linger(group);
+                              replica.host().group().Abandon();
                               ending_.erase(group);
                               broken_.contains(group) ? Finished(group) : Forget(group);
                             }));
 }
 
-void Copies::Forget(GroupId group) {
+void ReplicaSet::Forget(GroupId group) {
   site_.node.log.End(group, WhileRunning([this, group] { DropRows(group); }));
 }
 
 // A later copy of the space begins only then: it must find nothing.
-void Copies::DropRows(GroupId group) {
+void ReplicaSet::DropRows(GroupId group) {
   if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return Finished(group);
   busy_.insert(group);
   replica::RemoveSnapshots(site_.node.disk, group);
@@ -223,43 +223,43 @@ void Copies::DropRows(GroupId group) {
 }
 
 // This node has nothing of it, and never will.
-void Copies::SignOff(coord::Space space, ReplicaId copy) {
+void ReplicaSet::SignOff(coord::Space space, ReplicaId replica) {
   const GroupId group = space.group;
   busy_.insert(group);
-  std::erase(space.wanted, copy);
-  std::erase(space.leaving, copy);
+  std::erase(space.wanted, replica);
+  std::erase(space.leaving, replica);
   const Done done = WhileRunning([this, group](const Status&) { Finished(group); });
   space.placed().empty() ? site_.Erase(space, done) : site_.Put(std::move(space), done);
 }
 
-void Copies::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
+void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
   alive_.reset();
   const auto left = std::make_shared<std::size_t>(running_.size() + 1);
   const auto one_less = [left, done = std::move(done)](const Status&) {
     if (--*left == 0) done();
   };
-  for (const auto& [group, copy] : running_) {
-    kept_to_stop_.push_back(copy->strand().Keep());
-    copy->host().Stop(timeout_ns, one_less);
+  for (const auto& [group, replica] : running_) {
+    kept_to_stop_.push_back(replica->strand().Keep());
+    replica->host().Stop(timeout_ns, one_less);
   }
   one_less({});
 }
 
 // ---- links. All copies were recalled before one changed
 
-void Copies::OnFrame(ReplicaId node, Bytes body) {
-  std::optional<CopyFrame> frame = DecodeCopyFrame(node, site_.self, body);
-  if (Copy* copy = frame ? Find(frame->group) : nullptr) copy->links().Deliver(*std::move(frame));
+void ReplicaSet::OnFrame(ReplicaId node, Bytes body) {
+  std::optional<ReplicaFrame> frame = DecodeReplicaFrame(node, site_.self, body);
+  if (Replica* replica = frame ? Find(frame->group) : nullptr) replica->links().Deliver(*std::move(frame));
 }
 
-void Copies::OnLinkUp(ReplicaId node) {
+void ReplicaSet::OnLinkUp(ReplicaId node) {
   look_again_ = look_again_ || !broken_.empty();
-  for (const auto& [group, copy] : running_) copy->links().Review(node);
+  for (const auto& [group, replica] : running_) replica->links().Review(node);
 }
 
-void Copies::OnSilent(ReplicaId node) {
+void ReplicaSet::OnSilent(ReplicaId node) {
   if (QUORATE_BUG(fleet_sleeps_without_its_leader)) return;
-  for (const auto& [group, copy] : running_) copy->OnSilent(node);
+  for (const auto& [group, replica] : running_) replica->OnSilent(node);
 }
 
 }  // namespace quorate::fleet

@@ -18,53 +18,53 @@
 
 namespace quorate::fleet {
 
-class CopiesObserver {
+class ReplicaSetObserver {
  public:
-  virtual ~CopiesObserver() = default;
+  virtual ~ReplicaSetObserver() = default;
   virtual void OnTableChanged() {}
-  virtual void OnCopyBegun(Copy&) {}
+  virtual void OnReplicaStarted(Replica&) {}
   // After its turn's events, before the answers; not while it is lent, but when it is back.
-  virtual void OnApplied(Copy&) {}
-  virtual void OnStirred(Copy&) {}
-  virtual void OnReport(Copy&) {}  // of one that is lent
+  virtual void OnApplied(Replica&) {}
+  virtual void OnStirred(Replica&) {}
+  virtual void OnReport(Replica&) {}  // of one that is lent
   // The replica still runs, but must never serve a client again.
-  virtual void OnWithdrawn(Copy&) {}
+  virtual void OnWithdrawn(Replica&) {}
   // Find knows it no more. Its proposals, barriers and reads are still answered; all else is to be let go now.
-  virtual void OnCopyEnds(Copy&) {}
+  virtual void OnReplicaStopping(Replica&) {}
 };
 
-class Copies final : private ChannelListener {
+class ReplicaSet final : private ChannelListener {
  public:
-  explicit Copies(Site& site);
-  ~Copies() override;
-  Copies(const Copies&) = delete;
-  Copies& operator=(const Copies&) = delete;
+  explicit ReplicaSet(Site& site);
+  ~ReplicaSet() override;
+  ReplicaSet(const ReplicaSet&) = delete;
+  ReplicaSet& operator=(const ReplicaSet&) = delete;
 
   Status Open();  // blocks
   void Look();    // at the table; cheap while that is as before
   // As host::GroupHost's, for all.
   void Stop(std::uint64_t timeout_ns, std::function<void()> done);
 
-  void Observe(CopiesObserver* observer) { observers_.push_back(observer); }
-  void StopObserving(CopiesObserver* observer) { std::erase(observers_, observer); }
+  void Observe(ReplicaSetObserver* observer) { observers_.push_back(observer); }
+  void StopObserving(ReplicaSetObserver* observer) { std::erase(observers_, observer); }
 
   // ---- for Nursery. Between Reserve and one of the others, the group's rows are the caller's
   void Reserve(GroupId group) { busy_.insert(group); }
   void Unreserve(GroupId group) { DropRows(group); }
-  void Plant(const CopySpec& spec, consensus::SnapshotMeta state);  // it begins with what the store has
+  void CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta state);  // it begins with what the store has
 
   // ---- for Lender
-  void TellApplied(Copy& copy);
-  void OnReport(GroupId group, const Copy::Figures& figures);
+  void TellApplied(Replica& replica);
+  void OnReport(GroupId group, const Replica::Figures& figures);
 
   // Makes the local replica, if there is one, stop serving clients. They are sent to other replicas.
-  void Withdraw(GroupId group, Copy::Withdrawal why);
+  void Withdraw(GroupId group, Replica::Withdrawal why);
 
-  Copy* Find(GroupId group) const;  // it may be lent
-  const std::map<GroupId, std::unique_ptr<Copy>>& all() const { return running_; }
+  Replica* Find(GroupId group) const;  // it may be lent
+  const std::map<GroupId, std::unique_ptr<Replica>>& all() const { return running_; }
   // Those that did not open, or are damaged. The node serves the others.
   struct Broken {
-    CopySpec spec;
+    ReplicaSpec spec;
     Status why;
   };
   const std::map<GroupId, Broken>& broken() const { return broken_; }
@@ -77,27 +77,27 @@ class Copies final : private ChannelListener {
   void OnSilent(ReplicaId node) override;
 
   void Follow();
-  bool IsPlaced(const CopySpec& spec) const;
-  void Begin(const CopySpec& spec);
-  void Run(const CopySpec& spec);
-  void Break(const CopySpec& spec, const Status& why);
-  void Renounce(const CopySpec& spec);
+  bool IsPlaced(const ReplicaSpec& spec) const;
+  void Begin(const ReplicaSpec& spec);
+  void Run(const ReplicaSpec& spec);
+  void Break(const ReplicaSpec& spec, const Status& why);
+  void Renounce(const ReplicaSpec& spec);
   void End(GroupId group);
   void Linger(GroupId group);
   void Forget(GroupId group);
   void DropRows(GroupId group);
-  void SignOff(coord::Space space, ReplicaId copy);
+  void SignOff(coord::Space space, ReplicaId replica);
   void Finished(GroupId group);
   // Does nothing once this is gone, or stops.
   template <class Task>
   auto WhileRunning(Task task);
 
   Site& site_;
-  std::map<GroupId, std::unique_ptr<Copy>> running_;
-  std::map<GroupId, std::unique_ptr<Copy>> ending_;
+  std::map<GroupId, std::unique_ptr<Replica>> running_;
+  std::map<GroupId, std::unique_ptr<Replica>> ending_;
   std::map<GroupId, Broken> broken_;
   std::set<GroupId> busy_;  // on their way in or out
-  std::vector<CopiesObserver*> observers_;
+  std::vector<ReplicaSetObserver*> observers_;
   struct Seen {
     std::uint64_t changes = 0;
     std::uint32_t level = 0;

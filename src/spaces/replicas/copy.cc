@@ -17,13 +17,13 @@ constexpr std::uint64_t kLoadSeconds = 8;  // of which the load is the moving av
 
 }  // namespace
 
-Result<std::unique_ptr<Copy>> Copy::Open(Site& site, CopySpec spec, Sinks sinks) {
-  std::unique_ptr<Copy> copy(new Copy(site, std::move(spec)));
-  RETURN_IF_ERROR(copy->Start(std::move(sinks)));
-  return copy;
+Result<std::unique_ptr<Replica>> Replica::Open(Site& site, ReplicaSpec spec, Sinks sinks) {
+  std::unique_ptr<Replica> replica(new Replica(site, std::move(spec)));
+  RETURN_IF_ERROR(replica->Start(std::move(sinks)));
+  return replica;
 }
 
-Status Copy::Start(Sinks sinks) {
+Status Replica::Start(Sinks sinks) {
   const host::NodeServices& node = site_.node;
   env::Executor& executor = strand_->executor();
   wal::Journal& log = strand_->movable() ? static_cast<wal::Journal&>(log_) : node.log;
@@ -47,7 +47,7 @@ Status Copy::Start(Sinks sinks) {
   around.chores = [this] {
     Stir();
     MeetMembers();
-    if (!strand_->lent()) steering_->Tick();
+    if (!strand_->lent()) reconciler_->Tick();
   };
   around.open_etcd_file = site_.options.open_etcd_file;
   if (site_.options.observe) around.observe = [this](coord::Machine& own) { return site_.options.observe(spec_, own); };
@@ -56,13 +56,13 @@ Status Copy::Start(Sinks sinks) {
                              std::move(around), *std::move(machine));
   if (!host.ok()) return host.status();
   host_ = *std::move(host);
-  steering_.emplace(site_, *this);
+  reconciler_.emplace(site_, *this);
   links_.Start(&host_->group());
   for (const ReplicaId voter : spec_.voters) links_.Meet(voter);
   return Status::Ok();
 }
 
-host::HostOptions Copy::Options(Done on_damage) {
+host::HostOptions Replica::Options(Done on_damage) {
   host::HostOptions options = site_.options.host;
   options.cluster = ClusterId(spec_.group.value);
   options.self = {site_.self, spec_.name, {}, {}};
@@ -73,78 +73,78 @@ host::HostOptions Copy::Options(Done on_damage) {
   group.core.initial = {spec_.voters, {}, {}};
   group.core.seed = site_.random.Next();
   group.hold = [this] { return held_.load(std::memory_order_relaxed); };
-  group.may_sleep = [this] { return !leads() || (!strand_->lent() && HearsAMajority() && !steering_->HasWork()); };
+  group.may_sleep = [this] { return !leads() || (!strand_->lent() && HearsAMajority() && !reconciler_->HasWork()); };
   group.on_failure = [this, on_damage = std::move(on_damage)](const Status& why) {
     strand_->GoHome(
         std::bind_front(why.code() == StatusCode::kDataLoss ? on_damage : site_.options.host.group.on_failure, why));
   };
   if (group.on_forgetful) {
-    group.on_forgetful = [this](ReplicaId copy) {
-      strand_->GoHome(std::bind_front(site_.options.host.group.on_forgetful, site_.NodeOf(copy)));
+    group.on_forgetful = [this](ReplicaId peer) {
+      strand_->GoHome(std::bind_front(site_.options.host.group.on_forgetful, site_.NodeOf(peer)));
     };
   }
   return options;
 }
 
-void Copy::Stir() {
+void Replica::Stir() {
   if (!std::exchange(stirred_, true) && !strand_->lent()) on_stirred_(*this);
 }
 
-void Copy::MeetMembers() {
+void Replica::MeetMembers() {
   for (const ReplicaId member : consensus::AllReplicas(host_->group().membership())) links_.Meet(member);
 }
 
-void Copy::Follow(const coord::Space& space) {
+void Replica::Follow(const coord::Space& space) {
   strand_->Recall();
   quota_bytes_ = space.quota_bytes;
   host_->backend().set_quota_bytes(space.quota_bytes);
-  steering_->Follow(space);
-  for (const auto* copies : {&space.wanted, &space.leaving}) {
-    for (const ReplicaId copy : *copies) links_.Meet(copy);
+  reconciler_->Follow(space);
+  for (const auto* replicas : {&space.wanted, &space.leaving}) {
+    for (const ReplicaId replica : *replicas) links_.Meet(replica);
   }
-  if (steering_->HasWork() && !QUORATE_BUG(fleet_sleeps_through_a_move)) host_->group().Wake();
+  if (reconciler_->HasWork() && !QUORATE_BUG(fleet_sleeps_through_a_move)) host_->group().Wake();
 }
 
-bool Copy::HearsAMajority() const {
+bool Replica::HearsAMajority() const {
   const std::vector<ReplicaId>& voters = host_->group().membership().voters;
   return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return site_.Hears(voter); }) > std::ssize(voters);
 }
 
 // A leader that still hears a majority has nothing to find out.
-void Copy::OnSilent(ReplicaId node) {
+void Replica::OnSilent(ReplicaId node) {
   replica::Group& group = host_->group();
   const ReplicaId leader = group.leadership().leader.value_or(ReplicaId());
-  if (coord::SeatOf(leader) == coord::SeatOf(node) || !HearsAMajority()) group.Wake();
+  if (coord::NodeTagOf(leader) == coord::NodeTagOf(node) || !HearsAMajority()) group.Wake();
 }
 
-bool Copy::votes() const {
+bool Replica::votes() const {
   const consensus::Membership& members = host_->group().membership();
   if (members.voters.empty()) return std::ranges::binary_search(spec_.voters, spec_.self);  // before its first turn
   return consensus::IsVoter(members, spec_.self);
 }
 
-bool Copy::serves() const {
+bool Replica::serves() const {
   return votes() && !host_->group().installing() && withdrawal_ == Withdrawal::kNone;
 }
 
-void Copy::Withdraw(Withdrawal why) {
+void Replica::Withdraw(Withdrawal why) {
   withdrawal_ = why;
   if (why == Withdrawal::kDiverged) host_->group().Quarantine();
 }
 
-bool Copy::leads() const {
+bool Replica::leads() const {
   return host_->group().leadership().role == consensus::Role::kLeader;
 }
 
-coord::ClusterView Copy::view() const {
+coord::ClusterView Replica::view() const {
   coord::ClusterView view = host_->backend().cluster();
   view.leader = site_.NodeOf(view.leader);
   view.self_is_learner = false;
   return view;
 }
 
-void Copy::MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done) {
-  const ReplicaId to = coord::CopyOn(to_node, host_->group().membership().voters);
+void Replica::MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done) {
+  const ReplicaId to = coord::ReplicaOnNode(to_node, host_->group().membership().voters);
   host_->group().TransferLeadership(to, deadline_ns, [done = std::move(done)](replica::Fate fate) {
     if (fate == replica::Fate::kApplied) return done({});
     if (fate == replica::Fate::kNoLeader) return done(coord::errors::NotLeader());
@@ -152,12 +152,12 @@ void Copy::MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done) {
   });
 }
 
-void Copy::WithFreshClock(Done done) {
+void Replica::WithFreshClock(Done done) {
   if (site_.now_ns() < applied_at_ns_ + kFreshNs || !host_->machine().HasChores()) return done({});
   ProposeAsServer(host_->backend(), coord::AdvanceTime{}, std::move(done));
 }
 
-void Copy::KeepLast(Done done) {
+void Replica::KeepLast(Done done) {
   if (kept_ || keeping_) return done(kept_ ? Status() : Status::Unavailable("it is being saved"));
   keeping_ = true;
   site_.options.keep_last(*this, [this, done = std::move(done)](const Status& status) {
@@ -169,17 +169,17 @@ void Copy::KeepLast(Done done) {
 
 // ---- lending
 
-bool Copy::IsSteady() const {
-  return serves() && host_->present().now() && !keeping_ && steering_->IsSettled();
+bool Replica::IsSteady() const {
+  return serves() && host_->present().now() && !keeping_ && reconciler_->IsSettled();
 }
 
-void Copy::Lend(env::Executor& reactor, std::function<void()> on_applied) {
+void Replica::Lend(env::Executor& reactor, std::function<void()> on_applied) {
   reported_ = Look();
   on_applied_away_ = std::move(on_applied);
   strand_->Lend(reactor);
 }
 
-void Copy::Tell(std::function<void(host::GroupHost&)> task) {
+void Replica::Tell(std::function<void(host::GroupHost&)> task) {
   strand_->FromHome([this, task = std::move(task), alive = std::weak_ptr(alive_)] {
     if (!alive.expired()) task(*host_);
   });
@@ -199,11 +199,11 @@ std::uint64_t RequestsOf(host::GroupHost& host) {
   return RequestsIn(host.group().status());
 }
 
-Copy::Figures Copy::Look() const {
+Replica::Figures Replica::Look() const {
   const replica::GroupStatus status = host().group().status();
   const coord::Machine& machine = host_->machine();
   return {{.group = spec_.group,
-           .copy = spec_.self,
+           .replica = spec_.self,
            .leads = leads(),
            .votes = serves(),
            .asleep = status.asleep,
@@ -223,7 +223,7 @@ Copy::Figures Copy::Look() const {
           host_->machine().znodes().tree().HasAcls()};
 }
 
-Copy::Figures Copy::figures() const {
+Replica::Figures Replica::figures() const {
   Figures figures = strand_->lent() ? reported_ : Look();
   figures.load = load();
   return figures;
@@ -234,20 +234,20 @@ LocalHashes LocalHashesOf(const replica::Group& group) {
   return {group.StateHashes(), members.outgoing.empty() ? members.voters : std::vector<ReplicaId>()};
 }
 
-LocalHashes Copy::hashes() const {
+LocalHashes Replica::hashes() const {
   return strand_->lent() ? reported_.hashes : LocalHashesOf(host_->group());
 }
 
-std::uint64_t Copy::backlog_bytes() const {
+std::uint64_t Replica::backlog_bytes() const {
   return strand_->lent() ? reported_.backlog_bytes : host_->machine().backlog_bytes();
 }
 
-std::uint64_t Copy::requests() const {
+std::uint64_t Replica::requests() const {
   return strand_->lent() ? reported_.requests + reported_.reads : RequestsOf(*host_) + reads_;
 }
 
 // What it executes to catch up is no load.
-bool Copy::Measure() {
+bool Replica::Measure() {
   const std::uint64_t before = requests_;
   if (strand_->lent()) {
     requests_ = reported_.requests;
@@ -258,7 +258,7 @@ bool Copy::Measure() {
   return strand_->lent() || load_sum_ != 0;
 }
 
-std::uint64_t Copy::load() const {
+std::uint64_t Replica::load() const {
   return load_sum_ / kLoadSeconds;
 }
 

@@ -21,7 +21,7 @@
 
 namespace quorate::fleet {
 
-class Copy {
+class Replica {
  public:
   // Why a running replica serves no client.
   enum class Withdrawal : std::uint8_t {
@@ -30,11 +30,11 @@ class Copy {
     kDiverged,  // See replica::Group::Quarantine.
   };
   struct Sinks {
-    std::function<void(Copy&)> on_applied;  // as host::Surroundings'
-    std::function<void(Copy&)> on_stirred;  // at home, when stirred() becomes true
+    std::function<void(Replica&)> on_applied;  // as host::Surroundings'
+    std::function<void(Replica&)> on_stirred;  // at home, when stirred() becomes true
     Done on_damage;                         // of this copy's own state
   };
-  struct Figures : CopyReport {
+  struct Figures : ReplicaReport {
     LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
     bool present = false;
     std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
@@ -42,14 +42,14 @@ class Copy {
   };
 
   // Blocks while it reads what the store has. REQUIRES that its group has begun in the log.
-  static Result<std::unique_ptr<Copy>> Open(Site& site, CopySpec spec, Sinks sinks);
+  static Result<std::unique_ptr<Replica>> Open(Site& site, ReplicaSpec spec, Sinks sinks);
 
   host::GroupHost& host() const {
     CHECK(strand_->IsWithCaller());
     return *host_;
   }
   host::GroupHost& HostOfAHaltedNode() const { return *host_; }  // for the simulator's monitors
-  CopyLinks& links() { return links_; }
+  ReplicaLinks& links() { return links_; }
   std::int64_t quota_bytes() const { return quota_bytes_; }
 
   bool votes() const;   // as far as it knows: it is no newcomer that is still being taught
@@ -74,7 +74,7 @@ class Copy {
   void Lend(env::Executor& reactor, std::function<void()> on_applied);  // which is called in the place of the sink
 
   // ---- at home. Of one that is lent, the figures are those of its last report
-  const CopySpec& spec() const { return spec_; }
+  const ReplicaSpec& spec() const { return spec_; }
   edge::Strand& strand() const { return *strand_; }
   void Follow(const coord::Space& space);                                 // recalls it
   void Tell(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
@@ -90,7 +90,7 @@ class Copy {
   std::uint64_t load() const;      // entries and read barriers a second, lately
 
  private:
-  Copy(Site& site, CopySpec spec) : site_(site), spec_(std::move(spec)) {}
+  Replica(Site& site, ReplicaSpec spec) : site_(site), spec_(std::move(spec)) {}
   Status Start(Sinks sinks);
   host::HostOptions Options(Done on_damage);
   void Stir();
@@ -98,14 +98,14 @@ class Copy {
   bool HearsAMajority() const;
 
   Site& site_;
-  const CopySpec spec_;
+  const ReplicaSpec spec_;
   const std::shared_ptr<edge::Strand> strand_ = site_.StrandOf(spec_.group);
-  CopyLog log_{site_.node.log, *strand_};
-  CopyLinks links_{site_.router, *strand_, spec_.self};
+  ReplicaLog log_{site_.node.log, *strand_};
+  ReplicaLinks links_{site_.router, *strand_, spec_.self};
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<host::GroupHost> host_;
-  std::optional<Steering> steering_;
-  std::function<void(Copy&)> on_stirred_;
+  std::optional<Reconciler> reconciler_;
+  std::function<void(Replica&)> on_stirred_;
   std::function<void()> on_applied_away_;
   std::int64_t quota_bytes_ = 0;
   std::uint64_t applied_at_ns_ = 0, reads_ = 0;

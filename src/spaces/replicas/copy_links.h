@@ -20,35 +20,35 @@
 namespace quorate::fleet {
 
 // On Channel::kCopies: the generations of sender and receiver, then the group's own frame.
-struct CopyFrame {
+struct ReplicaFrame {
   GroupId group;
   ReplicaId from, to;
   Bytes inner;
 };
-std::optional<CopyFrame> DecodeCopyFrame(ReplicaId from_node, ReplicaId to_node, const Bytes& body);
+std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to_node, const Bytes& body);
 
-class CopyLinks final : public env::Transport {
+class ReplicaLinks final : public env::Transport {
  public:
-  CopyLinks(Router& router, edge::Strand& strand, ReplicaId self) : router_(router), strand_(strand), self_(self) {}
+  ReplicaLinks(Router& router, edge::Strand& strand, ReplicaId self) : router_(router), strand_(strand), self_(self) {}
 
   void Start(env::TransportListener* listener) override { group_ = listener; }
   void Send(ReplicaId peer, Bytes frame) override;
 
-  void Meet(ReplicaId copy);      // the group is told of the link to it, from now on
+  void Meet(ReplicaId replica);      // the group is told of the link to it, from now on
   void Review(ReplicaId node);    // its link has changed
-  void Deliver(CopyFrame frame);  // at home
+  void Deliver(ReplicaFrame frame);  // at home
   void Cut();                     // all, for good
   std::set<ReplicaId> Linked() const;
 
  private:
   struct Known {
-    ReplicaId copy;
+    ReplicaId replica;
     ReplicaId node = {};
     LinkId link = {};  // that the group was told of
   };
-  Known* On(ReplicaId node_or_copy);
+  Known* On(ReplicaId node_or_replica);
   void Drop(Known& known);
-  void Take(CopyFrame frame);
+  void Take(ReplicaFrame frame);
 
   Router& router_;
   edge::Strand& strand_;

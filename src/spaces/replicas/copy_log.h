@@ -13,11 +13,11 @@
 
 namespace quorate::fleet {
 
-class CopyLog final : public wal::Journal {
+class ReplicaLog final : public wal::Journal {
  public:
   using Entries = std::vector<consensus::Entry>;
 
-  CopyLog(wal::Log& log, edge::Strand& strand) : log_(log), strand_(strand) {}
+  ReplicaLog(wal::Log& log, edge::Strand& strand) : log_(log), strand_(strand) {}
 
   Incarnation incarnation() const override { return log_.incarnation(); }
   consensus::Recovered TakeRecovered(GroupId group) override { return log_.TakeRecovered(group); }  // it opens at home

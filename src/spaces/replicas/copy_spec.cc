@@ -6,28 +6,28 @@
 #include "coord/rows.h"
 
 template <>
-inline constexpr auto quorate::coord::kFields<quorate::fleet::CopySpec> =
-    std::tuple(&fleet::CopySpec::group, &fleet::CopySpec::name, &fleet::CopySpec::protocol, &fleet::CopySpec::self,
-               &fleet::CopySpec::voters);
+inline constexpr auto quorate::coord::kFields<quorate::fleet::ReplicaSpec> =
+    std::tuple(&fleet::ReplicaSpec::group, &fleet::ReplicaSpec::name, &fleet::ReplicaSpec::protocol, &fleet::ReplicaSpec::self,
+               &fleet::ReplicaSpec::voters);
 
 namespace quorate::fleet {
 
-CopySpec SpecOf(const coord::Space& space, ReplicaId copy) {
-  CopySpec spec{space.group, space.name, space.protocol, copy, space.first};
-  if (std::ranges::binary_search(space.first, copy)) return spec;
+ReplicaSpec SpecOf(const coord::Space& space, ReplicaId replica) {
+  ReplicaSpec spec{space.group, space.name, space.protocol, replica, space.first};
+  if (std::ranges::binary_search(space.first, replica)) return spec;
   spec.voters = space.placed();
-  std::erase(spec.voters, copy);
+  std::erase(spec.voters, replica);
   std::ranges::sort(spec.voters);
   if (QUORATE_BUG(fleet_newcomer_founds_a_group)) spec.voters = space.wanted;
   return spec;
 }
 
-Bytes EncodeCopySpec(const CopySpec& spec) {
+Bytes EncodeReplicaSpec(const ReplicaSpec& spec) {
   return Bytes(coord::EncodeFieldsRow(spec));
 }
 
-std::optional<CopySpec> DecodeCopySpec(const Bytes& encoded) {
-  return coord::DecodeFieldsRow<CopySpec>(encoded.view());
+std::optional<ReplicaSpec> DecodeReplicaSpec(const Bytes& encoded) {
+  return coord::DecodeFieldsRow<ReplicaSpec>(encoded.view());
 }
 
 }  // namespace quorate::fleet

@@ -12,7 +12,7 @@
 
 namespace quorate::fleet {
 
-struct CopySpec {
+struct ReplicaSpec {
   GroupId group;
   std::string name;  // of the space, for people
   consensus::Protocol protocol = consensus::Protocol::kRaft;
@@ -21,8 +21,8 @@ struct CopySpec {
   std::vector<ReplicaId> voters;
 };
 
-CopySpec SpecOf(const coord::Space& space, ReplicaId copy);
-Bytes EncodeCopySpec(const CopySpec& spec);
-std::optional<CopySpec> DecodeCopySpec(const Bytes& encoded);
+ReplicaSpec SpecOf(const coord::Space& space, ReplicaId replica);
+Bytes EncodeReplicaSpec(const ReplicaSpec& spec);
+std::optional<ReplicaSpec> DecodeReplicaSpec(const Bytes& encoded);
 
 }  // namespace quorate::fleet

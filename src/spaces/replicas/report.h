@@ -10,9 +10,9 @@
 
 namespace quorate::fleet {
 
-struct CopyReport {
+struct ReplicaReport {
   GroupId group;
-  ReplicaId copy;
+  ReplicaId replica;
   bool leads = false;
   bool votes = false;  // It is a voter, has loaded its state, and is not withdrawn.
   bool asleep = false;
@@ -25,15 +25,15 @@ struct CopyReport {
   std::string trouble = {};  // why it does not run or serve
 };
 
-using Reports = std::map<GroupId, std::vector<CopyReport>>;
+using Reports = std::map<GroupId, std::vector<ReplicaReport>>;
 
 // Of a space: its leader's if it has one, else that of the copy that is furthest; null: nobody has answered.
-inline const CopyReport* Foremost(const Reports& reports, GroupId group) {
+inline const ReplicaReport* Foremost(const Reports& reports, GroupId group) {
   const auto found = reports.find(group);
   if (found == reports.end()) return nullptr;
-  const auto rank = [](const CopyReport& report) { return std::tuple(report.leads, report.term, report.applied); };
-  const CopyReport* best = nullptr;
-  for (const CopyReport& report : found->second) {
+  const auto rank = [](const ReplicaReport& report) { return std::tuple(report.leads, report.term, report.applied); };
+  const ReplicaReport* best = nullptr;
+  for (const ReplicaReport& report : found->second) {
     if (best == nullptr || rank(report) > rank(*best)) best = &report;
   }
   return best;

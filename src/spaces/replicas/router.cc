@@ -36,7 +36,7 @@ Writer Router::Frame(Channel channel, std::size_t body_bytes) {
 // hears from it there. Each beat wakes both ends, so with patience enough every other one is left out.
 void Router::Beat() {
   const std::uint64_t every = silent_after_ >= kPatientBeats ? 2 : 1;
-  for (auto& [seat, peer] : peers_) {
+  for (auto& [node_tag, peer] : peers_) {
     if (!peer.link) continue;
     if (std::exchange(peer.talks, false)) {
       peer.beats_unsent = 0;
@@ -54,23 +54,23 @@ std::string Router::BusyNotice() {
   return Frame(Channel::kHeartbeat).str() + std::string(kBusyBody);
 }
 
-std::uint64_t Router::BusyNoticesOf(ReplicaId node_or_copy) const {
-  const Peer* peer = Find(node_or_copy);
+std::uint64_t Router::BusyNoticesOf(ReplicaId node_or_replica) const {
+  const Peer* peer = Find(node_or_replica);
   return peer == nullptr ? 0 : std::atomic_ref(peer->busy_notices).load(std::memory_order_relaxed);
 }
 
-const Router::Peer* Router::Find(ReplicaId node_or_copy) const {
-  const auto found = peers_.find(coord::SeatOf(node_or_copy));
+const Router::Peer* Router::Find(ReplicaId node_or_replica) const {
+  const auto found = peers_.find(coord::NodeTagOf(node_or_replica));
   return found == peers_.end() ? nullptr : &found->second;
 }
 
-LinkId Router::LinkOf(ReplicaId node_or_copy) const {
-  const Peer* peer = Find(node_or_copy);
+LinkId Router::LinkOf(ReplicaId node_or_replica) const {
+  const Peer* peer = Find(node_or_replica);
   return peer == nullptr ? LinkId() : peer->link;
 }
 
-bool Router::Hears(ReplicaId node_or_copy) const {
-  const Peer* peer = Find(node_or_copy);
+bool Router::Hears(ReplicaId node_or_replica) const {
+  const Peer* peer = Find(node_or_replica);
   return peer != nullptr && peer->link && !peer->silent;
 }
 
@@ -113,7 +113,7 @@ void Router::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
     const auto found = listeners_.find(channel);
     if (found != listeners_.end()) return found->second->OnFrame(peer, frame.SliceOf(bytes.substr(kHeadBytes)));
   }
-  if (replica::GroupOfPeerMessage(bytes) == coord::kFleetGroup) from.talks = true;
+  if (replica::GroupOfPeerMessage(bytes) == coord::kSystemGroup) from.talks = true;
   first_group_->OnFrame(peer, link, std::move(frame));  // which counts what it cannot use
 }
 

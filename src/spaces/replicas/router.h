@@ -24,8 +24,8 @@ namespace quorate::fleet {
 // On the wire: never used for anything else.
 enum class Channel : std::uint8_t {
   kHeartbeat = 1,
-  kCopies = 2,
-  kCensus = 3,
+  kReplicas = 2,
+  kStatus = 3,
   kRemote = 4,
   kTransactions = 5,
   kBackups = 6,
@@ -71,12 +71,12 @@ class Router final : public env::TransportListener {
   // Older builds take it for a heartbeat.
   static std::string BusyNotice();
 
-  const Peer* Find(ReplicaId node_or_copy) const;  // null: never met
-  LinkId LinkOf(ReplicaId node_or_copy) const;     // 0: none
-  bool Hears(ReplicaId node_or_copy) const;        // linked, and not silent
+  const Peer* Find(ReplicaId node_or_replica) const;  // null: never met
+  LinkId LinkOf(ReplicaId node_or_replica) const;     // 0: none
+  bool Hears(ReplicaId node_or_replica) const;        // linked, and not silent
   // Counts the notices on the current link. Invariant 2 does not cover this number.
-  std::uint64_t BusyNoticesOf(ReplicaId node_or_copy) const;
-  const std::map<coord::Seat, Peer>& peers() const { return peers_; }
+  std::uint64_t BusyNoticesOf(ReplicaId node_or_replica) const;
+  const std::map<coord::NodeTag, Peer>& peers() const { return peers_; }
 
   void OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) override;
   void OnLinkDown(ReplicaId peer, LinkId link) override;
@@ -84,14 +84,14 @@ class Router final : public env::TransportListener {
   void OnFrame(ReplicaId peer, LinkId link, Bytes frame) override;
 
  private:
-  Peer& PeerOf(ReplicaId node) { return peers_.try_emplace(coord::SeatOf(node), Peer{node}).first->second; }
+  Peer& PeerOf(ReplicaId node) { return peers_.try_emplace(coord::NodeTagOf(node), Peer{node}).first->second; }
 
   env::Transport& transport_;
   const std::uint64_t silent_after_;
   env::TransportListener* first_group_ = nullptr;
   std::function<void()> before_change_ = [] {};
   std::map<Channel, ChannelListener*> listeners_;
-  std::map<coord::Seat, Peer> peers_;
+  std::map<coord::NodeTag, Peer> peers_;
 };
 
 }  // namespace quorate::fleet

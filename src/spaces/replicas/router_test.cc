@@ -35,7 +35,7 @@ class RouterTest : public ::testing::Test, public env::Transport {
 };
 
 TEST_F(RouterTest, WhoTalksInTheFirstGroupGetsNoBeatForAsLong) {
-  Hear(kTalker, coord::kFleetGroup);
+  Hear(kTalker, coord::kSystemGroup);
   Hear(kOther, GroupId());  // vitals, which nobody answers
   EXPECT_EQ(Beat(), std::vector{kOther});
   EXPECT_EQ(Beat(), (std::vector{kTalker, kOther}));
@@ -53,7 +53,7 @@ TEST_F(RouterTest, BusyNoticesAreCountedPerLinkAndEndSilence) {
 }
 
 TEST_F(RouterTest, SilenceIsCountedAlsoForWhoTalked) {
-  Hear(kTalker, coord::kFleetGroup);
+  Hear(kTalker, coord::kSystemGroup);
   Beat();
   Beat();
   EXPECT_TRUE(router_.Hears(kTalker));
@@ -74,7 +74,7 @@ TEST_F(RouterTest, WhatIsKnownOfPeersChangesOnlyAfterAWarning) {
   std::vector<std::pair<LinkId, bool>> warned;
   router_.BeforeChange([&] { warned.emplace_back(router_.LinkOf(kOther), router_.Hears(kOther)); });
   for (int beat = 0; beat < 5; ++beat) {
-    Hear(kTalker, coord::kFleetGroup);
+    Hear(kTalker, coord::kSystemGroup);
     Beat();
   }
   Hear(kOther, GroupId());

@@ -7,11 +7,11 @@
 
 namespace quorate::fleet {
 
-FleetOptions OptionsForSpaces(host::HostOptions of_first_group) {
+SpaceManagerOptions OptionsForSpaces(host::HostOptions of_first_group) {
   constexpr std::uint64_t kMiB = 1 << 20;
   constexpr std::uint64_t kHeartbeatsUntilSleep = 4;
   const auto at_most = [](std::uint64_t& amount, std::uint64_t most) { amount = std::min(amount, most); };
-  FleetOptions options;
+  SpaceManagerOptions options;
   options.host = std::move(of_first_group);
   options.host.told.clear();
   options.host.follows_table = false;
@@ -44,9 +44,9 @@ std::shared_ptr<edge::Strand> Site::StrandOf(GroupId group) {
   return strand;
 }
 
-ReplicaId Site::NodeOf(ReplicaId copy) const {
-  if (coord::SeatOf(copy) == coord::SeatOf(self)) return self;
-  const Router::Peer* peer = router.Find(copy);
+ReplicaId Site::NodeOf(ReplicaId replica) const {
+  if (coord::NodeTagOf(replica) == coord::NodeTagOf(self)) return self;
+  const Router::Peer* peer = router.Find(replica);
   return peer == nullptr ? ReplicaId() : peer->node;
 }
 
@@ -59,7 +59,7 @@ void Site::Erase(const coord::Space& space, Done done) const {
   ProposeAsServer(first_group.backend(), coord::EraseSpace{space.group, space.version}, std::move(done));
 }
 
-void Site::Put(coord::FleetPolicy policy, Done done) const {
+void Site::Put(coord::PlacementPolicy policy, Done done) const {
   ++policy.version;
   ProposeAsServer(first_group.backend(), coord::PutPolicy{coord::RowOf(policy)}, std::move(done));
 }

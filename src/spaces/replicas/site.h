@@ -22,11 +22,11 @@
 
 namespace quorate::fleet {
 
-class Copy;
-struct CopySpec;
+class Replica;
+struct ReplicaSpec;
 using Done = std::function<void(Status)>;
 
-struct FleetOptions {
+struct SpaceManagerOptions {
   // Times and amounts of every copy, and what the node does when one fails. Who it is, is filled in for each.
   host::HostOptions host;
   coord::MachineOptions machine;
@@ -37,23 +37,23 @@ struct FleetOptions {
   LendingOptions lending;
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The copy is there until `done`.
-  std::function<void(Copy& copy, Done done)> keep_last = [](Copy&, const Done& done) { done({}); };
+  std::function<void(Replica& replica, Done done)> keep_last = [](Replica&, const Done& done) { done({}); };
   // As host::Surroundings::observe.
-  std::function<std::unique_ptr<replica::StateMachine>(const CopySpec&, coord::Machine&)> observe;
+  std::function<std::unique_ptr<replica::StateMachine>(const ReplicaSpec&, coord::Machine&)> observe;
 };
 
 // With the bounds of one space among many, which are lower than a lone group's.
-FleetOptions OptionsForSpaces(host::HostOptions of_first_group);
+SpaceManagerOptions OptionsForSpaces(host::HostOptions of_first_group);
 
 struct Site {
-  const FleetOptions options;
+  const SpaceManagerOptions options;
   const ReplicaId self;  // the node
   const host::NodeServices node;
   store::Store& store;
   env::Random& random;
   host::GroupHost& first_group;
   Router router;
-  std::function<void(GroupId, std::function<void(Reports)>)> take_census = nullptr;  // Census::Take
+  std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // Census::Take
   std::map<GroupId, std::weak_ptr<edge::Strand>> strands = {};
   std::size_t strands_swept = 0;               // how many were left then
   std::set<ReplicaId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
@@ -69,15 +69,15 @@ struct Site {
   // executed again.
   bool TableIsOfThisLife() const { return first_group.present().once(); }
   std::uint64_t now_ns() const { return node.clock.MonotonicNs(); }
-  bool Hears(ReplicaId node_or_copy) const {
-    return coord::SeatOf(node_or_copy) == coord::SeatOf(self) || router.Hears(node_or_copy);
+  bool Hears(ReplicaId node_or_replica) const {
+    return coord::NodeTagOf(node_or_replica) == coord::NodeTagOf(self) || router.Hears(node_or_replica);
   }
-  ReplicaId NodeOf(ReplicaId copy) const;  // 0: this node never met it
+  ReplicaId NodeOf(ReplicaId replica) const;  // 0: this node never met it
 
   // In the server's name. Reason::kFleetChanged: the row is no longer the version that `space` was made from.
   void Put(coord::Space space, Done done) const;
   void Erase(const coord::Space& space, Done done) const;
-  void Put(coord::FleetPolicy policy, Done done) const;
+  void Put(coord::PlacementPolicy policy, Done done) const;
 };
 
 // Proposes in the server's name, and tells whether it was executed without a refusal.

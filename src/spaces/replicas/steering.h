@@ -19,18 +19,18 @@
 
 namespace quorate::fleet {
 
-class Steering {
+class Reconciler {
  public:
-  Steering(Site& site, Copy& copy);
+  Reconciler(Site& site, Replica& replica);
   bool HasWork() const { return Next() != Step::kNone; }
   void Tick();
   void Follow(const coord::Space& row);  // it has changed, or the fleet's feature level has
   bool IsSettled() const;                // whoever leads has no step to take, as of then
 
  private:
-  enum class Step : std::uint8_t { kNone, kLevel, kCharter, kMembers, kReport, kEnd };
+  enum class Step : std::uint8_t { kNone, kLevel, kLogDesiredConfig, kMembers, kReport, kEnd };
   Step Next() const;
-  const coord::Charter& charter() const;
+  const coord::DesiredConfig& desired_config() const;
   const coord::Space* space() const;
   bool MembersAreWanted() const;
   void ChangeMembers();
@@ -41,7 +41,7 @@ class Steering {
   Done Await(std::function<void()> then = [] {});
 
   Site& site_;
-  Copy& copy_;
+  Replica& replica_;
   members::GroupControl control_;
   members::Reconfiguration reconfiguration_;
   struct {

@@ -89,7 +89,7 @@ void Desk::ForEach(std::size_t count, std::function<void(std::size_t, Done)> wor
 }
 
 std::string Desk::NameOf(GroupId group) const {
-  if (group == coord::kFleetGroup) return std::string(coord::kDefaultSpace);
+  if (group == coord::kSystemGroup) return std::string(coord::kDefaultSpace);
   const coord::Space* space = site.table().Find(group);
   return space == nullptr ? "(deleted)" : space->name;
 }

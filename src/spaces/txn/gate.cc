@@ -181,7 +181,7 @@ void CloseGate(Desk& desk, std::vector<GroupId> groups, GateLimits limits, std::
   const auto request =
       std::make_shared<const GateRequest>(GateRequest{std::move(groups), std::max<std::uint64_t>(limits.closed_ms, 1),
                                                       desk.now_ns() + limits.wait_ms * kMs, std::move(done)});
-  desk.Barrier(coord::kFleetGroup, 0, [&desk, request](const Status& passed) {
+  desk.Barrier(coord::kSystemGroup, 0, [&desk, request](const Status& passed) {
     if (!passed.ok()) return request->done(passed);
     if (desk.site.first_group.machine().feature_level() < coord::kTransactionsLevel) return request->done(Gate());
     WaitThenClose(desk, request);

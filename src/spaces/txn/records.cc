@@ -23,7 +23,7 @@ void ReadRecord(Desk& desk, const txn::RecordName& record, ToldRecord told) {
   for (const txn::KeyRange& range : {txn::Identify(0).next().reads.front(), txn::EntriesOf(record.id)}) {
     query.txn.success.emplace_back(coord::RangeRequest{range.first, range.end});
   }
-  desk.ReadLatest(coord::kFleetGroup, desk.AsServer(), std::move(query),
+  desk.ReadLatest(coord::kSystemGroup, desk.AsServer(), std::move(query),
                   [record, told = std::move(told)](const Result<coord::Answer>& answer) {
                     if (!answer.ok()) return told(answer.status());
                     std::vector<txn::StoredValue> found;
@@ -51,7 +51,7 @@ void ReadOrAbortRecord(Desk& desk, const txn::RecordName& record, const ToldReco
                                             .wanted = txn::Outcome::kAbort,
                                             .why = "its limit has passed",
                                             .now_ms = desk.wall_ms()});
-    desk.Propose(coord::kFleetGroup, desk.AsServer(), {{}, RequestOf(abort.next())},
+    desk.Propose(coord::kSystemGroup, desk.AsServer(), {{}, RequestOf(abort.next())},
                  [&desk, record, told](const Result<std::string>&) { ReadRecord(desk, record, told); });
   });
 }
@@ -62,7 +62,7 @@ Status CheckUnderRecord(const Order& order) {
       return Status::InvalidArgument("quorate: with databases, compares that fail abort: there is no `failure`");
   }
   // What is held in the ledger's space could keep out the very decision that frees it.
-  if (order.terms.groups.front() != coord::kFleetGroup) return {};
+  if (order.terms.groups.front() != coord::kSystemGroup) return {};
   return Status::InvalidArgument("quorate: the keys of default go with Decide");
 }
 

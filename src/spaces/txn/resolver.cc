@@ -42,9 +42,9 @@ bool NeedsResolver(host::GroupHost& host, const env::Clock& clock) {
          (oldest_ms != 0 && host.backend().Leads() && oldest_ms + txn::kOutcomeKeptMs + kForgetEveryMs < now_ms);
 }
 
-Resolver::Resolver(Desk& desk, Outbox& outbox, Copies& copies) : desk_(desk), outbox_(outbox), copies_(copies) {
-  copies_.Observe(this);
-  for (const auto& [group, copy] : copies_.all()) Watch(group, copy->host());
+Resolver::Resolver(Desk& desk, Outbox& outbox, ReplicaSet& replicas) : desk_(desk), outbox_(outbox), replicas_(replicas) {
+  replicas_.Observe(this);
+  for (const auto& [group, replica] : replicas_.all()) Watch(group, replica->host());
 }
 
 void Resolver::Watch(GroupId group, host::GroupHost& host) {
@@ -52,13 +52,13 @@ void Resolver::Watch(GroupId group, host::GroupHost& host) {
 }
 
 host::GroupHost* Resolver::HostOf(GroupId group) const {
-  if (group == coord::kFleetGroup) return &desk_.site.first_group;
-  const Copy* copy = copies_.Find(group);
-  return copy == nullptr || copy->strand().lent() ? nullptr : &copy->host();
+  if (group == coord::kSystemGroup) return &desk_.site.first_group;
+  const Replica* replica = replicas_.Find(group);
+  return replica == nullptr || replica->strand().lent() ? nullptr : &replica->host();
 }
 
 void Resolver::Tick() {
-  Watch(coord::kFleetGroup, desk_.site.first_group);
+  Watch(coord::kSystemGroup, desk_.site.first_group);
   desk_.counts.held = desk_.counts.oldest_held_ms = 0;
   std::erase_if(watched_, [this](const auto& one) {
     host::GroupHost* host = HostOf(one.first);

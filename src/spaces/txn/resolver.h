@@ -16,12 +16,12 @@ namespace quorate::fleet::across {
 // Whether there is something for it to do in that space, now or soon. It does nothing in one that is lent.
 bool NeedsResolver(host::GroupHost& host, const env::Clock& clock);
 
-class Resolver final : private CopiesObserver {
+class Resolver final : private ReplicaSetObserver {
  public:
   static constexpr std::uint64_t kTickNs = 250 * kMs;
 
-  Resolver(Desk& desk, Outbox& outbox, Copies& copies);
-  ~Resolver() override { copies_.StopObserving(this); }
+  Resolver(Desk& desk, Outbox& outbox, ReplicaSet& replicas);
+  ~Resolver() override { replicas_.StopObserving(this); }
   Resolver(const Resolver&) = delete;
   Resolver& operator=(const Resolver&) = delete;
 
@@ -30,9 +30,9 @@ class Resolver final : private CopiesObserver {
  private:
   using Past = std::deque<LogIndex>;  // what a space had applied at the last ticks, the newest first
 
-  void OnCopyBegun(Copy& copy) override { OnApplied(copy); }
-  void OnApplied(Copy& copy) override { Watch(copy.spec().group, copy.host()); }
-  void OnCopyEnds(Copy& copy) override { copy.host().backend().StopWaiting(); }
+  void OnReplicaStarted(Replica& replica) override { OnApplied(replica); }
+  void OnApplied(Replica& replica) override { Watch(replica.spec().group, replica.host()); }
+  void OnReplicaStopping(Replica& replica) override { replica.host().backend().StopWaiting(); }
   void Watch(GroupId group, host::GroupHost& host);
   host::GroupHost* HostOf(GroupId group) const;
   void Sweep(GroupId group, const Participant& participant, const Past& past);
@@ -42,7 +42,7 @@ class Resolver final : private CopiesObserver {
 
   Desk& desk_;
   Outbox& outbox_;
-  Copies& copies_;
+  ReplicaSet& replicas_;
   std::map<GroupId, Past> watched_;
   std::set<AttemptId> resolving_;
   std::set<GroupId> forgetting_;

@@ -39,7 +39,7 @@ txn::HeldPart DescribeHeld(const across::Desk& desk, GroupId group, const across
 struct Transactions::Parts {
   using Shares = std::map<std::vector<GroupId>, remote::Share>;
 
-  Parts(Fleet& fleet, coord::Spaces& spaces) : desk(fleet.site(), spaces), resolver(desk, outbox, fleet.copies()) {}
+  Parts(SpaceManager& manager, coord::Spaces& spaces) : desk(manager.site(), spaces), resolver(desk, outbox, manager.replicas()) {}
 
   void TickLater() {
     desk.After(across::Resolver::kTickNs, [this] {
@@ -82,7 +82,7 @@ struct Transactions::Parts {
   Shares shares;
 };
 
-Transactions::Transactions(Fleet& fleet, coord::Spaces& spaces) : parts_(std::make_unique<Parts>(fleet, spaces)) {
+Transactions::Transactions(SpaceManager& manager, coord::Spaces& spaces) : parts_(std::make_unique<Parts>(manager, spaces)) {
   parts_->TickLater();
 }
 
@@ -108,7 +108,7 @@ void Transactions::Finish(const txn::RecordName& record, std::vector<GroupId> gr
 
 void Transactions::List(std::optional<GroupId> only, std::function<void(txn::HeldParts)> done) {
   across::Desk& desk = parts_->desk;
-  std::vector<GroupId> groups{only.value_or(coord::kFleetGroup)};
+  std::vector<GroupId> groups{only.value_or(coord::kSystemGroup)};
   for (const auto& [group, space] : desk.site.table().all()) {
     if (!only && (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kClosing))
       groups.push_back(group);

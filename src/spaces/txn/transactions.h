@@ -18,7 +18,7 @@
 
 namespace quorate::fleet {
 
-class Fleet;
+class SpaceManager;
 
 // Since the node's start.
 struct TransactionCounts {
@@ -44,7 +44,7 @@ class Transactions {
  public:
   using Answered = std::function<void(Result<txn::TransactionAnswer>)>;
 
-  Transactions(Fleet& fleet, coord::Spaces& spaces);
+  Transactions(SpaceManager& manager, coord::Spaces& spaces);
   ~Transactions();
   Transactions(const Transactions&) = delete;
   Transactions& operator=(const Transactions&) = delete;

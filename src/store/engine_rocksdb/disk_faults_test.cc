@@ -62,7 +62,7 @@ class DiskFaultsTest : public testing::Test {
     CheckWhole(*(*engine)->Pin(), (*engine)->flushed().value);
   }
   // What a process that ends now leaves. RocksDB may be at work in the background: only a copy of one moment counts.
-  std::string Copy(const std::string& directory) {
+  std::string CopyDirectory(const std::string& directory) {
     std::string copy = directory + ".copy";
     std::map<std::string, std::uint64_t> before;
     std::error_code changed;
@@ -101,7 +101,7 @@ TEST_F(DiskFaultsTest, AStartOpensWithEverythingOrEndsWithTheErrorAndTheNextOneO
   MakeKeyspace(keyspace_);
   for (const auto& [call, name] : env::kDiskCalls) {
     for (const int error : {EACCES, EDQUOT, ESTALE}) {  // what is treated apart
-      const std::string directory = Copy(keyspace_);
+      const std::string directory = CopyDirectory(keyspace_);
       faults_.Fail(call, error);
       const Status status = Open(directory).status();
       if (faults_.hits() == 0) break;  // a start makes no such call
@@ -122,7 +122,7 @@ TEST_F(DiskFaultsTest, EachSingleCallOfAStartMayFail) {
   for (const auto& [call, name] : env::kDiskCalls) {
     for (std::uint64_t skip = 0;; skip = 2 * skip + 1) {
       const int error = env::kDiskErrors[turn++ % std::size(env::kDiskErrors)];
-      const std::string directory = Copy(keyspace_);
+      const std::string directory = CopyDirectory(keyspace_);
       faults_.Fail(call, error, 1, "", skip);
       const Status status = Open(directory).status();
       if (faults_.hits() == 0) break;
@@ -157,7 +157,7 @@ TEST_F(DiskFaultsTest, EachSingleCallOfAWriteMayFailAndTheNextAttemptsGoOn) {
         do {
           status = Write(**engine, n + 1);
           if (!status.ok()) {
-            const std::string left = Copy(keyspace_);
+            const std::string left = CopyDirectory(keyspace_);
             times -= std::min(times, faults_.hits());
             ExpectWhole(left, n, "after " + status.message());
             faults_.Fail(call, error, times, part);
@@ -220,7 +220,7 @@ TEST_F(DiskFaultsTest, AManifestThatCannotBeWrittenIsWaitedForOrGivenUpAndTheKey
       ASSERT_TRUE(executor_.RunUntil([&] { return faults_.hits() > 2; }));
       EXPECT_FALSE(done);
       ASSERT_TRUE(executor_.RunUntil([&] { return (*engine)->out_of_room() == (error == ENOSPC); }));
-      ExpectWhole(Copy(directory), kBatches, "as a process leaves it that ends meanwhile");
+      ExpectWhole(CopyDirectory(directory), kBatches, "as a process leaves it that ends meanwhile");
       ASSERT_TRUE(executor_.RunUntil([&] { return done; }));
       write(kBatches + 2);
       ASSERT_TRUE(executor_.RunUntil([&] { return done; }));
@@ -274,7 +274,7 @@ TEST_F(DiskFaultsTest, ACompactionWithAReadThatFailedLosesNothing) {
   everything.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
   for (std::uint64_t skip = 0;; skip = 2 * skip + 1) {
     RocksOptions options;
-    options.directory = Copy(keyspace_);
+    options.directory = CopyDirectory(keyspace_);
     options.env = env_.get();
     Result<std::unique_ptr<RocksFiles>> files = RocksFiles::Open(options);
     ASSERT_TRUE(files.ok()) << files.status().message();

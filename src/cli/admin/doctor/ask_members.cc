@@ -43,8 +43,8 @@ std::set<std::string> NotYetHeard(const std::vector<Reply>& replies) {
   std::set<std::string> urls;
   for (const Reply& reply : replies) {
     for (const health::Vitals& member : reply.vitals) {
-      for (const health::Seat& seat : member.seats) {
-        if (!answered.contains(seat.id) && seat.client_url.starts_with("http")) urls.insert(seat.client_url);
+      for (const health::MemberStatus& member : member.members) {
+        if (!answered.contains(member.id) && member.client_url.starts_with("http")) urls.insert(member.client_url);
       }
     }
   }
@@ -77,11 +77,11 @@ void AskAtUsualPorts(const LocalMember& local, const ConnectionArguments& how, s
   const Result<std::vector<client::Endpoint>> standard = Endpoints(how);
   if (!standard.ok()) return;
   std::vector<std::string> urls;
-  for (const health::Seat& seat : local.vitals.seats) {
-    const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(seat.peer_url);
+  for (const health::MemberStatus& member : local.vitals.members) {
+    const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
     client::Endpoint usual = standard->front();  // on this machine; a lone server has no peer address
     if (peer.ok()) usual.port = peer->front().port - 1;
-    if (seat.id == local.vitals.id) urls.push_back(usual.Url());
+    if (member.id == local.vitals.id) urls.push_back(usual.Url());
     if (peer.ok()) urls.push_back(client::Endpoint{peer->front().host, usual.port, usual.tls}.Url());
   }
   for (Reply& reply : AskMembers({}, urls, how)) {
@@ -95,13 +95,13 @@ void AskAtUsualPorts(const LocalMember& local, const ConnectionArguments& how, s
 
 void KnockAtPeers(double seconds, LocalMember* local) {
   std::vector<std::future<void>> knocks;  // waited for when they go
-  for (health::Seat& seat : local->vitals.seats) {
-    if (seat.id == local->vitals.id) continue;
-    knocks.push_back(std::async(std::launch::async, [&seat, seconds] {
-      const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(seat.peer_url);
+  for (health::MemberStatus& member : local->vitals.members) {
+    if (member.id == local->vitals.id) continue;
+    knocks.push_back(std::async(std::launch::async, [&member, seconds] {
+      const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
       const Status listens = peer.ok() ? Knock(peer->front(), seconds) : peer.status();
-      seat.reached = listens.ok();
-      seat.trouble = listens.message();
+      member.reached = listens.ok();
+      member.trouble = listens.message();
     }));
   }
 }

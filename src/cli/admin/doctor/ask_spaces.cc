@@ -30,8 +30,8 @@ Result<health::Findings> AskAboutSpaces(const Facts& facts, ConnectionArguments 
   if (best == nullptr || only == coord::kDefaultSpace || (best->vitals.front().spaces == 0 && only.empty()))
     return health::Findings();
   how.endpoints = best->url;
-  for (const health::Seat& seat : best->vitals.front().seats) {  // that may be the admin port
-    if (seat.id == best->vitals.front().id && !best->named) how.endpoints = seat.client_url;
+  for (const health::MemberStatus& member : best->vitals.front().members) {  // that may be the admin port
+    if (member.id == best->vitals.front().id && !best->named) how.endpoints = member.client_url;
   }
   Result<v1::ListSpacesResponse> list = SpacesAt(how);
   if (!list.ok()) {

@@ -94,12 +94,12 @@ void JudgeReply(const Reply& reply, const Picture& picture, Findings* out) {
            Say("quorate member add ", ShellWord(other.name), " --peer HOST:PORT")},
           {"Else correct the endpoints"}}});
   }
-  const std::vector<health::Seat>& seats = picture.best().seats;
-  const auto seat =
-      std::find_if(seats.begin(), seats.end(), [&](const auto& one) { return one.client_url == reply.url; });
-  const bool down = seat != seats.end() && !picture.Runs(seat->id);
+  const std::vector<health::MemberStatus>& members = picture.best().members;
+  const auto member =
+      std::find_if(members.begin(), members.end(), [&](const auto& one) { return one.client_url == reply.url; });
+  const bool down = member != members.end() && !picture.Runs(member->id);
   if (down && reply.kind == Reply::Kind::kSilence) return;                           // told of as such
-  if (seat != seats.end() && !down && reply.kind == Reply::Kind::kStranger) return;  // told of as an older version
+  if (member != members.end() && !down && reply.kind == Reply::Kind::kStranger) return;  // told of as an older version
   if (down && reply.kind != Reply::Kind::kStarting) WithdrawRecovery(out);
   // Who asks through a tunnel or an admin port does not reach the rest, and hears of them all the same.
   if (reply.named || down) out->push_back(Unanswered(reply, Severity::kWarning));
@@ -109,14 +109,14 @@ void JudgeReply(const Reply& reply, const Picture& picture, Findings* out) {
 Finding FromPeerPorts(const LocalMember& local) {
   std::vector<std::string> there;
   std::vector<std::string> silent;
-  for (const health::Seat& seat : local.vitals.seats) {
-    if (seat.id == local.vitals.id) continue;
-    (seat.reached ? there : silent)
-        .push_back(Say(seat.name, " (", seat.peer_url, seat.reached ? "" : ": ", seat.trouble, ")"));
+  for (const health::MemberStatus& member : local.vitals.members) {
+    if (member.id == local.vitals.id) continue;
+    (member.reached ? there : silent)
+        .push_back(Say(member.name, " (", member.peer_url, member.reached ? "" : ": ", member.trouble, ")"));
   }
   const Remedy ask{"Ask at their client or admin ports",
                    Say("quorate doctor --endpoints HOST:PORT --data-dir ", ShellWord(local.vitals.data_dir))};
-  if (2 * silent.size() < local.vitals.seats.size()) {
+  if (2 * silent.size() < local.vitals.members.size()) {
     if (local.runs) there.insert(there.begin(), local.vitals.name);
     return {Severity::kCritical,
             Check::kUnreachable,
@@ -169,7 +169,7 @@ std::optional<Finding> OfDirectory(const LocalMember& local, const std::optional
         {{"Correct --endpoints. Or, after a recovery or a restore, move the directory away and add the member anew",
           Say("quorate member add ", ShellWord(own.name), " --peer HOST:PORT")}});
   }
-  if (led && own.id && picture->best().SeatOf(own.id) == nullptr) {
+  if (led && own.id && picture->best().FindMember(own.id) == nullptr) {
     return found(Say(own.data_dir, " is of a member that was removed or replaced"),
                  {{"Move it away; a new member starts with an empty directory"}});
   }
@@ -193,7 +193,7 @@ void JudgeLocal(const LocalMember& local, const std::optional<Picture>& picture,
     out->push_back(*std::move(found));
   }
   if (!picture || picture->Of(local.vitals.id) == nullptr) health::CheckMember(local.vitals, out);
-  if (!picture && local.vitals.seats.size() > (local.runs ? 0 : 1)) out->push_back(FromPeerPorts(local));
+  if (!picture && local.vitals.members.size() > (local.runs ? 0 : 1)) out->push_back(FromPeerPorts(local));
 }
 
 void JudgeBackups(const BackupFolder& folder, std::int64_t age_max, Findings* out) {

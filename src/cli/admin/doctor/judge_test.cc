@@ -41,7 +41,7 @@ TEST_F(DoctorTest, AMemberThatIsDownIsToldOfOnce) {
 TEST_F(DoctorTest, WhoFailsInTlsIsNotLost) {
   LeaveOnly(1);
   EXPECT_EQ(Advised(), "quorate recover --data-dir /data/n1;");
-  facts.replies.push_back({Told()[0].seats[1].client_url, false, Reply::Kind::kTls});
+  facts.replies.push_back({Told()[0].members[1].client_url, false, Reply::Kind::kTls});
   EXPECT_EQ(Advised(), "");
 }
 
@@ -55,9 +55,9 @@ TEST_F(DoctorTest, WhoWasLeftBehindByARecoveryIsNotRecoveredToo) {
 TEST_F(DoctorTest, WithoutAnAnswerThePeerPortsSayWhoIsThere) {
   facts.local.emplace().vitals = Told()[0];
   facts.replies = {{"http://n1:2379"}};
-  facts.local->vitals.seats[1].reached = false;
+  facts.local->vitals.members[1].reached = false;
   EXPECT_EQ(Found(), "critical directory n1, critical unreachable");
-  facts.local->vitals.seats[2].reached = false;
+  facts.local->vitals.members[2].reached = false;
   EXPECT_EQ(Advised(1), "quorate recover --data-dir /data/n1;");
 }
 

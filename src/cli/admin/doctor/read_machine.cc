@@ -70,13 +70,13 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
   vitals.cluster = cluster->cluster;
   vitals.id = cluster->self;
   for (const server::Member& member : cluster->members) {
-    health::Seat& seat = vitals.seats.emplace_back();
-    seat.id = member.id;
-    seat.name = member.name;
-    seat.peer_url = member.peer.ToString();
+    health::MemberStatus& entry = vitals.members.emplace_back();
+    entry.id = member.id;
+    entry.name = member.name;
+    entry.peer_url = member.peer.ToString();
     if (member.id == cluster->self) vitals.name = member.name;
   }
-  std::sort(vitals.seats.begin(), vitals.seats.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  std::sort(vitals.members.begin(), vitals.members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
   if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kWhole;
   local->why = "its log, the folder \"wal\", is gone";
   return State::kDamaged;

@@ -80,7 +80,7 @@ class BackupCommand {
     Result<FoundState> found = arguments_.deleted         ? FromDeleted()
                                : arguments_.files.empty() ? FromDirectory()
                                                           : FromFiles();
-    return found.ok() ? PlantAs(arguments_.name, *std::move(found), spaces_, arguments_.replace) : found.status();
+    return found.ok() ? RestoreAs(arguments_.name, *std::move(found), spaces_, arguments_.replace) : found.status();
   }
 
   Status Copy() {
@@ -97,7 +97,7 @@ class BackupCommand {
     found->settings.clear_nodes();
     found->settings.clear_copies();
     found->settings.clear_across_zones();
-    return PlantAs(OtherName(), *std::move(found), destination, arguments_.replace);
+    return RestoreAs(OtherName(), *std::move(found), destination, arguments_.replace);
   }
 
   Status Recover() {
@@ -109,14 +109,14 @@ class BackupCommand {
       return std::pair(one.state.header.meta.ballot.number, one.state.header.meta.last);
     };
     std::optional<FoundState> best;
-    for (const v1::SpaceInfo::Copy& copy : space->copies()) {
-      if (copy.role() == "unreachable" || copy.role() == "broken") continue;
+    for (const v1::SpaceInfo::Copy& replica : space->copies()) {
+      if (replica.role() == "unreachable" || replica.role() == "broken") continue;
       const std::string file = NewPath();
-      const Status saved = SaveTo(file, copy.node()).status();
+      const Status saved = SaveTo(file, replica.node()).status();
       Result<FoundState> found = saved.ok() ? FromSnapshot(file, {}) : saved;
-      if (!found.ok() && (copy.role() == "follower" || copy.role() == "leader")) return found.status();
+      if (!found.ok() && (replica.role() == "follower" || replica.role() == "leader")) return found.status();
       if (!found.ok() || !found->state.header.meta.last) continue;
-      std::fprintf(stderr, "%s has it up to revision %lld.\n", copy.node().c_str(),
+      std::fprintf(stderr, "%s has it up to revision %lld.\n", replica.node().c_str(),
                    static_cast<long long>(found->state.header.revision));
       if (!best || reach(*found) > reach(*best)) best = *std::move(found);
     }
@@ -126,14 +126,14 @@ class BackupCommand {
     if (arguments_.dry_run) return spaces_.Show(*space, "Nothing was changed.\n");
     const Result<v1::SpaceInfo> now = spaces_.Describe(arguments_.name);
     RETURN_IF_ERROR(now.ok() ? CheckLost(*now) : now.status());
-    return PlantAs(arguments_.name, *std::move(best), spaces_, /*replace=*/true);
+    return RestoreAs(arguments_.name, *std::move(best), spaces_, /*replace=*/true);
   }
 
  private:
   // A node that is only slow has no role in `space`, so the group itself is asked too.
   Status CheckLost(const v1::SpaceInfo& space) {
-    const auto votes = [](const v1::SpaceInfo::Copy& copy) {
-      return copy.role() == "leader" || copy.role() == "follower";
+    const auto votes = [](const v1::SpaceInfo::Copy& replica) {
+      return replica.role() == "leader" || replica.role() == "follower";
     };
     if (2 * std::ranges::count_if(space.copies(), votes) <= space.copies_size() && !SaveTo(NewPath()).ok()) return {};
     return Status::FailedPrecondition("no majority is lost: most copies of space " + arguments_.name +
@@ -210,7 +210,7 @@ class BackupCommand {
     return Status::NotFound("no node that answers keeps such a space: see quorate space deleted");
   }
 
-  Status PlantAs(const std::string& name, FoundState found, SpacesClient& spaces, bool replace) const {
+  Status RestoreAs(const std::string& name, FoundState found, SpacesClient& spaces, bool replace) const {
     const Revision old = found.state.header.revision;
     Revision bump = found.state.newest ? 0 : server::kDefaultBump;
     if (found.settings.name() != name) ClearPorts(&found.settings);
@@ -235,7 +235,7 @@ class BackupCommand {
     v1::PlantRequest first;
     *first.mutable_settings() = found.settings;
     first.set_replace(replace);
-    const Result<v1::SpaceInfo> space = Plant(spaces.client(), first, found.state, bump);
+    const Result<v1::SpaceInfo> space = RestoreSpace(spaces.client(), first, found.state, bump);
     if (!space.ok()) return space.status();
     // Until it has closed, it takes writes through a node whose table is behind.
     if (present.ok() && !present->leader().empty()) {

@@ -30,7 +30,7 @@ Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
     const Result<v1::SpaceInfo> now = spaces.Describe(move.name());
     if (!now.ok()) return now.status();
     const auto there = std::find_if(now->copies().begin(), now->copies().end(),
-                                    [&](const auto& copy) { return copy.node() == move.to(); });
+                                    [&](const auto& replica) { return replica.node() == move.to(); });
     if (there == now->copies().end() || now->state() == "deleting") break;
     if (move.leader() ? now->leader() == move.to() : now->state() == "serving" || now->state() == "degraded")
       return Status::Ok();

@@ -33,7 +33,7 @@ std::string StateText(const v1::SpaceInfo& space) {
 
 std::string NodesOf(const v1::SpaceInfo& space) {
   std::string names;
-  for (const auto& copy : space.copies()) names.append(names.empty() ? "" : ",").append(copy.node());
+  for (const auto& replica : space.copies()) names.append(names.empty() ? "" : ",").append(replica.node());
   return OrDash(names);
 }
 
@@ -57,12 +57,12 @@ std::string SpaceText(const v1::SpaceInfo& space) {
   add("ZooKeeper port", settings.listen_zookeeper());
   add("Consul port", settings.listen_consul());
   add("DNS port", settings.listen_dns());
-  Table copies({"NODE", "ROLE", "APPLIED", ""});
-  for (const auto& copy : space.copies()) {
-    copies.Add({OrDash(copy.node()), copy.role(), std::to_string(copy.applied()),
-                copy.asleep() ? "asleep" : Printable(copy.trouble())});
+  Table replicas({"NODE", "ROLE", "APPLIED", ""});
+  for (const auto& replica : space.copies()) {
+    replicas.Add({OrDash(replica.node()), replica.role(), std::to_string(replica.applied()),
+                replica.asleep() ? "asleep" : Printable(replica.trouble())});
   }
-  return facts.Text() + "\n" + copies.Text();
+  return facts.Text() + "\n" + replicas.Text();
 }
 
 std::string SpacesTable(const v1::ListSpacesResponse& list) {

@@ -99,7 +99,7 @@ void AddSettings(CLI::App& command, v1::SpaceRequest* request) {
   text("--protocol", &v1::SpaceRequest::mutable_protocol, "raft, paxos or zab, for good (default: the cluster's)");
   command
       .add_option_function<std::uint32_t>(
-          "--copies", [request](std::uint32_t copies) { request->set_copies(copies); }, "how many (default: 3)")
+          "--copies", [request](std::uint32_t replicas) { request->set_copies(replicas); }, "how many (default: 3)")
       ->check(CLI::Range(1, 9));
   text("--on", &v1::SpaceRequest::mutable_nodes, "the nodes that may have a copy, between commas; '' for any");
   command.add_flag_function(

@@ -14,7 +14,7 @@
 namespace quorate::cli::space {
 namespace {
 
-constexpr std::size_t kPlantedPieceBytes = 256 << 10;
+constexpr std::size_t kRestoreChunkBytes = 256 << 10;
 
 Status AskBackups(client::EtcdClient& client, const char* method, const google::protobuf::Message& request,
                   google::protobuf::Message* response) {
@@ -30,7 +30,7 @@ bool IsGone(SpacesClient& spaces, std::uint64_t id) {
          std::ranges::none_of(list.spaces(), [id](const v1::SpaceInfo& space) { return space.id() == id; });
 }
 
-Result<v1::SpaceInfo> AwaitCopies(SpacesClient& spaces, const std::string& name, std::uint64_t id) {
+Result<v1::SpaceInfo> WaitForReplicas(SpacesClient& spaces, const std::string& name, std::uint64_t id) {
   using std::chrono::steady_clock;
   constexpr std::chrono::seconds kToServe(120), kToGrow(30);
   const auto begun = steady_clock::now();
@@ -40,9 +40,9 @@ Result<v1::SpaceInfo> AwaitCopies(SpacesClient& spaces, const std::string& name,
     if (now.ok() && now->id() == id && now->state() != "restoring" && !now->leader().empty()) {
       if (now->state() == "serving" || waited > kToGrow) return now;
       if (now->state() != "degraded") continue;
-      const Result<v1::ListSpacesResponse> fleet = spaces.List();
+      const Result<v1::ListSpacesResponse> list = spaces.List();
       const auto up = [](const auto& node) { return node.state() == "up"; };
-      if (fleet.ok() && std::ranges::count_if(fleet->nodes(), up) <= now->copies_size()) return now;
+      if (list.ok() && std::ranges::count_if(list->nodes(), up) <= now->copies_size()) return now;
     } else if ((!now.ok() || now->id() != id) && IsGone(spaces, id)) {
       return Status(StatusCode::kAborted, "the restore of space " + name +
                                               " was given up: its node was lost, or it was deleted. Begin again");
@@ -105,7 +105,7 @@ Result<v1::BackupParts> DeletedSpaces(client::EtcdClient& client) {
   return parts;
 }
 
-Result<v1::SpaceInfo> Plant(client::EtcdClient& client, const v1::PlantRequest& first, const server::OldState& state,
+Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first, const server::OldState& state,
                             Revision bump) {
   v1::PlantRequest next;
   v1::PlantResponse answer;
@@ -115,7 +115,7 @@ Result<v1::SpaceInfo> Plant(client::EtcdClient& client, const v1::PlantRequest& 
       next.set_space_id(answer.space_id());
     }
     for (; !bytes.empty(); bytes.remove_prefix(next.data().size())) {
-      next.set_data(std::string(bytes.substr(0, kPlantedPieceBytes)));
+      next.set_data(std::string(bytes.substr(0, kRestoreChunkBytes)));
       RETURN_IF_ERROR(AskBackups(client, "Plant", next, &answer));
     }
     return Status();
@@ -124,7 +124,7 @@ Result<v1::SpaceInfo> Plant(client::EtcdClient& client, const v1::PlantRequest& 
   header.meta.last = std::max(header.meta.last, LogIndex(1));
   RETURN_IF_ERROR(server::WriteRestored(state, header, bump, {}, send).status());
   SpacesClient spaces(client, false);
-  return AwaitCopies(spaces, first.settings().name(), next.space_id());
+  return WaitForReplicas(spaces, first.settings().name(), next.space_id());
 }
 
 }  // namespace quorate::cli::space

@@ -75,7 +75,7 @@ Status ReadDefinitionsFile(const std::string& file, std::vector<Defined>* all) {
   return Status::Ok();
 }
 
-void CopyMembers(Value from, std::initializer_list<const char*> names, std::string* object) {
+void AppendJsonFields(Value from, std::initializer_list<const char*> names, std::string* object) {
   for (const char* name : names) {
     if (from[name]) object->append(",").append(JsonString(name)).append(":").append(from[name].raw());
   }
@@ -129,8 +129,8 @@ Result<std::vector<Defined>> ReadChecksOfConsul(const std::string& directory) {
     RETURN_IF_ERROR(text.status());
     Input kept(*text);
     std::string body = "{\"ID\":" + JsonString(kept["Check"]["CheckID"].Text());
-    CopyMembers(kept["Check"], {"Name", "Notes", "ServiceID"}, &body);
-    CopyMembers(kept["ChkType"],
+    AppendJsonFields(kept["Check"], {"Name", "Notes", "ServiceID"}, &body);
+    AppendJsonFields(kept["ChkType"],
                 {"HTTP", "Header", "Method", "Body", "TLSSkipVerify", "TCP", "GRPC", "GRPCUseTLS", "AliasNode",
                  "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL", "SuccessBeforePassing",
                  "FailuresBeforeCritical", "DeregisterCriticalServiceAfter"},

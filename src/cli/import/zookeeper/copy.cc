@@ -41,7 +41,7 @@ v1::ImportZnodesRequest::Znode WireOf(const coord::ImportedZnode& node) {
 }  // namespace
 
 // The znodes that nobody erases may be as an earlier import left them.
-Copy::Copy(client::EtcdClient& cluster, std::chrono::duration<double> patience)
+TreeWriter::TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double> patience)
     : cluster_(cluster), patience_(patience) {
   step_.set_begins(true);
   for (const std::string_view path :
@@ -53,7 +53,7 @@ Copy::Copy(client::EtcdClient& cluster, std::chrono::duration<double> patience)
   }
 }
 
-bool Copy::Put(const coord::ImportedZnode& node) {
+bool TreeWriter::Put(const coord::ImportedZnode& node) {
   const auto parent = held_.find(coord::ParentOf(node.path));
   if (node.path != "/" && (parent == held_.end() || parent->second.ephemeral)) return false;
   const Held wanted{coord::DigestOf(node), node.lifetime == coord::Lifetime::kEphemeral};
@@ -69,7 +69,7 @@ bool Copy::Put(const coord::ImportedZnode& node) {
 }
 
 // A step erases before it puts. Callers go from parents to children, so nothing below `path` waits in it.
-void Copy::Erase(const std::string& path) {
+void TreeWriter::Erase(const std::string& path) {
   if (coord::IsBuiltIn(path) || held_.erase(path) == 0) return;
   const auto [first, last] = Below(held_, path);
   held_.erase(first, last);
@@ -77,7 +77,7 @@ void Copy::Erase(const std::string& path) {
   step_.add_erase(path);
 }
 
-std::vector<std::string> Copy::ChildrenOf(std::string_view path) const {
+std::vector<std::string> TreeWriter::ChildrenOf(std::string_view path) const {
   std::vector<std::string> children;
   for (auto [at, last] = Below(held_, path); at != last; ++at) {
     if (coord::ParentOf(at->first) == path) children.push_back(at->first);
@@ -85,13 +85,13 @@ std::vector<std::string> Copy::ChildrenOf(std::string_view path) const {
   return children;
 }
 
-void Copy::MakeRoom(std::size_t bytes) {
+void TreeWriter::MakeRoom(std::size_t bytes) {
   if (step_bytes_ + bytes > kStepBytes) status_ = Flush();
   step_bytes_ += bytes;
   ++changes_;
 }
 
-Status Copy::Flush() {
+Status TreeWriter::Flush() {
   v1::ImportZnodesResponse answer;
   if (status_.ok() && step_bytes_ != 0) {
     status_ = Send(step_, &answer);
@@ -105,7 +105,7 @@ Status Copy::Flush() {
   return status_;
 }
 
-Status Copy::Check() {
+Status TreeWriter::Check() {
   RETURN_IF_ERROR(Flush());
   std::uint64_t digest = 0;
   for (const auto& [path, held] : held_) digest += held.digest;
@@ -117,7 +117,7 @@ Status Copy::Check() {
   return status_;
 }
 
-Status Copy::Finish(const Image& image, Revision zxid) {
+Status TreeWriter::Finish(const Image& image, Revision zxid) {
   RETURN_IF_ERROR(Flush());
   std::vector<std::string> gone;
   for (const auto& [path, held] : held_) {
@@ -132,7 +132,7 @@ Status Copy::Finish(const Image& image, Revision zxid) {
   return End(image, zxid);
 }
 
-Status Copy::End(const Image& image, Revision zxid) {
+Status TreeWriter::End(const Image& image, Revision zxid) {
   v1::ImportZnodesRequest last;
   last.set_ends_at(zxid);
   for (const coord::OpenZnodeSession& session : image.Sessions()) {
@@ -156,13 +156,13 @@ Status Copy::End(const Image& image, Revision zxid) {
   });
 }
 
-Status Copy::Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* answer) {
+Status TreeWriter::Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* answer) {
   const auto call = [&] { return cluster_.Invoke(kImportMethod, step, answer, client::EtcdClient::Effect::kRead); };
   if (Status first = call(); first.ok() || (step.begins() && IsNobodyThere(first))) return first;  // mistyped
   return Insist(call);
 }
 
-Status Copy::Insist(const std::function<Status()>& call) const {
+Status TreeWriter::Insist(const std::function<Status()>& call) const {
   for (const auto since = std::chrono::steady_clock::now();; std::this_thread::sleep_for(kResendAfter)) {
     Status status = call();
     const bool away = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;

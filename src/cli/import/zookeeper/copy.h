@@ -20,10 +20,10 @@
 
 namespace quorate::cli::zookeeper {
 
-class Copy {
+class TreeWriter {
  public:
   // `patience`: how long the cluster may be away.
-  Copy(client::EtcdClient& cluster, std::chrono::duration<double> patience);
+  TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double> patience);
 
   bool Put(const coord::ImportedZnode& node);  // false: it has no parent here
   void Erase(const std::string& path);         // with all below it

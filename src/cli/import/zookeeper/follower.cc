@@ -43,7 +43,7 @@ void Follower::Note(const std::string& path, bool list) {
 }
 
 Status Follower::BeginRound() {
-  (void)copy_.Flush();  // it keeps its failure
+  (void)writer_.Flush();  // it keeps its failure
   const Result<std::vector<Client::Event>> events = client_->Events();
   RETURN_IF_ERROR(events.status());
   for (const Client::Event& event : *events) {
@@ -77,7 +77,7 @@ Status Follower::TakeZnode(const std::string& path) {
   RETURN_IF_ERROR(acl.status());
   if (data->code == Code::kNoAuth && !walked()) unreadable_.insert(path);
   if (data->code != Code::kOk || acl->code != Code::kOk) {
-    copy_.Erase(path);
+    writer_.Erase(path);
     return Status::Ok();
   }
   JuteReader data_in(data->body), acl_in(acl->body);
@@ -92,7 +92,7 @@ Status Follower::TakeZnode(const std::string& path) {
   node.stat.cversion = static_cast<std::int32_t>(doubled / 2);
   if (node.stat.ephemeral_owner != 0) node.lifetime = coord::Lifetime::kEphemeral;
   if (path == coord::kConfigZnode) config_ = node.data;
-  copy_.Put(node);  // without its parent: the walk or an event comes to it again
+  writer_.Put(node);  // without its parent: the walk or an event comes to it again
   return Status::Ok();
 }
 
@@ -103,7 +103,7 @@ Status Follower::TakeChildren(const std::string& path) {
   if (listed->code != Code::kOk) return Status::Ok();
   JuteReader in(listed->body);
   for (const std::string_view name : in.Texts()) Note(coord::ChildOf(path, name), true);
-  for (const std::string& held : copy_.ChildrenOf(path)) Note(held, false);  // it may have gone unseen
+  for (const std::string& held : writer_.ChildrenOf(path)) Note(held, false);  // it may have gone unseen
   return in.ok() ? Status::Ok() : client_->Garbled();
 }
 

@@ -18,7 +18,7 @@ namespace quorate::cli::zookeeper {
 
 class Follower {
  public:
-  Follower(Ensemble source, Copy& copy) : source_(std::move(source)), copy_(copy) {}
+  Follower(Ensemble source, TreeWriter& writer) : source_(std::move(source)), writer_(writer) {}
 
   Status Connect();
   // Does a little. A failure is the source's; the next call connects again and walks anew.
@@ -40,7 +40,7 @@ class Follower {
   Status TakeChildren(const std::string& path);
 
   const Ensemble source_;
-  Copy& copy_;
+  TreeWriter& writer_;
   std::unique_ptr<Client> client_;
   Round round_, next_;  // two, so that busy znodes keep no others waiting
   std::size_t unlisted_ = 0;

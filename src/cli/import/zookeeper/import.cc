@@ -38,8 +38,8 @@ class Mover {
       : arguments_(arguments),
         source_(source),
         voters_(std::move(voters)),
-        copy_(cluster, std::chrono::duration<double>(arguments.patience_seconds)),
-        follower_(source, copy_) {}
+        writer_(cluster, std::chrono::duration<double>(arguments.patience_seconds)),
+        follower_(source, writer_) {}
 
   int Run() {
     const bool live = !source_.servers.empty() && !arguments_.stopped;
@@ -47,17 +47,17 @@ class Mover {
       return FailToRun(kMoveCommand, connected.message() + "; if they are stopped already, add --stopped");
     }
     Status status = live ? FollowUntilSwitch() : ReadFiles();
-    const std::uint64_t followed = copy_.changes();
-    if (status.ok()) status = copy_.Finish(image_, elected_.next_epoch);
+    const std::uint64_t followed = writer_.changes();
+    if (status.ok()) status = writer_.Finish(image_, elected_.next_epoch);
     if (!status.ok()) return Fail(kMoveCommand, {status.code(), Printable(status.message())});
-    Report(copy_.changes() - followed);
+    Report(writer_.changes() - followed);
     return kExitGood;
   }
 
  private:
   // A switch that is refused does not cost the copy.
   Status FollowUntilSwitch() {
-    RETURN_IF_ERROR(copy_.Flush());
+    RETURN_IF_ERROR(writer_.Flush());
     CatchInterrupts();
     std::signal(SIGTERM, SIG_DFL);  // only a person's word switches
     Tell("Copying.");
@@ -74,12 +74,12 @@ class Mover {
     const Status source = follower_.Advance();
     if (std::exchange(reached_, source.ok()) && !source.ok()) Tell("Lost " + source.message() + ".");
     if (!source.ok()) std::this_thread::sleep_for(kRedialAfter);
-    if (std::exchange(walked_, follower_.walked()) || !walked_) return copy_.status();
-    RETURN_IF_ERROR(copy_.Check());
+    if (std::exchange(walked_, follower_.walked()) || !walked_) return writer_.status();
+    RETURN_IF_ERROR(writer_.Check());
     if (follower_.unreadable() != 0) {
       Tell("Subtrees that it may not read (--from-user) come at the switch: " + std::to_string(follower_.unreadable()));
     }
-    Tell("Copied and checked " + std::to_string(copy_.size()) + " znodes; " +
+    Tell("Copied and checked " + std::to_string(writer_.size()) + " znodes; " +
          (follower_.watches() ? "following." : "no recursive watch there, so changes come at the switch.") +
          " To switch: stop all old servers, bring their directories up to date here, press Ctrl-C.");
     return Status::Ok();
@@ -109,11 +109,11 @@ class Mover {
     const std::uint64_t sessions = image_.Sessions().size();
     if (arguments_.to.json) {
       JsonObject line;
-      line.Add("znodes", copy_.size()).Add("sessions", sessions).Add("changes_at_switch", changes);
+      line.Add("znodes", writer_.size()).Add("sessions", sessions).Add("changes_at_switch", changes);
       line.AddBytes("directory", winner.name).Add("last_zxid", winner.last_zxid);
       return PrintLine(line.Add("next_zxid", elected_.next_epoch).Line());
     }
-    PrintLine("The cluster holds the " + std::to_string(copy_.size()) + " znodes and " + std::to_string(sessions) +
+    PrintLine("The cluster holds the " + std::to_string(writer_.size()) + " znodes and " + std::to_string(sessions) +
               " sessions of " + Printable(winner.name) + " as of zxid " + ZxidText(winner.last_zxid) + ".");
     PrintLine("It serves from " + ZxidText(elected_.next_epoch) + " on. Do not start the old servers again.");
   }
@@ -121,7 +121,7 @@ class Mover {
   const MoveArguments& arguments_;
   const Ensemble& source_;
   const Voters voters_;
-  Copy copy_;
+  TreeWriter writer_;
   Follower follower_;
   bool reached_ = true, walked_ = false;  // as was told last
   Elected elected_;

@@ -13,12 +13,12 @@ constexpr std::uint64_t kStuckNs = 15 * kSecond;
 
 void Whatever(const Status&) {}  // an operator may be refused, or not answered: the table says what holds
 
-std::string NodeName(ReplicaId node_or_copy) {
-  return Numbered("n", coord::SeatOf(node_or_copy).value);
+std::string NodeName(ReplicaId node_or_replica) {
+  return Numbered("n", coord::NodeTagOf(node_or_replica).value);
 }
 
 Member& NodeOf(Cluster& cluster, ReplicaId replica) {
-  return cluster.member(ReplicaId(coord::SeatOf(replica).value));
+  return cluster.member(ReplicaId(coord::NodeTagOf(replica).value));
 }
 
 bool IsRemoved(Cluster& cluster, ReplicaId replica) {
@@ -27,9 +27,9 @@ bool IsRemoved(Cluster& cluster, ReplicaId replica) {
 
 std::optional<replica::GroupStatus> StatusOf(Cluster& cluster, GroupId group, ReplicaId replica) {
   Member& node = NodeOf(cluster, replica);
-  const fleet::Copy* copy = node.running() ? node.spaces().fleet().copies().Find(group) : nullptr;
-  if (copy == nullptr || copy->spec().self != replica) return std::nullopt;
-  return copy->HostOfAHaltedNode().group().status();
+  const fleet::Replica* local_replica = node.running() ? node.spaces().manager().replicas().Find(group) : nullptr;
+  if (local_replica == nullptr || local_replica->spec().self != replica) return std::nullopt;
+  return local_replica->HostOfAHaltedNode().group().status();
 }
 
 // Returns whether `voter` has a damaged keyspace, and all remaining voters seem to be behind the start of its log.
@@ -47,7 +47,7 @@ bool CannotBeRebuilt(Cluster& cluster, GroupId group, ReplicaId voter, const std
 
 void Operator::Turn() {
   Member& member = *random_.Pick(cluster_.WithStanding(Standing::kMember));
-  if (member.running()) member.executor().Post([this, &member] { Act(member.spaces().fleet().admin()); });
+  if (member.running()) member.executor().Post([this, &member] { Act(member.spaces().manager().admin()); });
   cluster_.scheduler().After(random_.Chance(300) ? 0 : random_.Below(2 * kSecond), kSimulator, [this] { Turn(); });
 }
 
@@ -68,13 +68,13 @@ bool Operator::LacksMajority(const SpaceMonitors::Watched& space, bool count_dam
   };
   std::vector<consensus::Membership> views{space.monitor->members()};
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
-    const fleet::Copy* copy = member->running() ? member->spaces().fleet().copies().Find(space.row.group) : nullptr;
-    if (copy != nullptr && copy->votes()) views.push_back(copy->HostOfAHaltedNode().group().membership());
+    const fleet::Replica* replica = member->running() ? member->spaces().manager().replicas().Find(space.row.group) : nullptr;
+    if (replica != nullptr && replica->votes()) views.push_back(replica->HostOfAHaltedNode().group().membership());
   }
   return std::ranges::any_of(views, [&](const auto& view) { return lost(view.voters) || lost(view.outgoing); });
 }
 
-std::uint32_t Operator::DrawCopies() {
+std::uint32_t Operator::DrawReplicaCount() {
   return random_.Pick(std::vector<std::uint32_t>{1, 2, 3, 3, 3, 3, 3, 4});
 }
 
@@ -97,7 +97,7 @@ void Operator::Act(fleet::Admin& admin) {
     asked.name = Numbered("s", number);
     if (listed.contains(asked.name)) continue;
     asked.protocol = consensus::kProtocols[random_.Below(std::size(consensus::kProtocols))];
-    asked.copies = DrawCopies();
+    asked.replica_count = DrawReplicaCount();
     admin.Create(std::move(asked), [](const Result<GroupId>&) {});
   }
   const auto chosen = listed.find(Numbered("s", random_.Between(1, options_.spaces)));
@@ -107,9 +107,9 @@ void Operator::Act(fleet::Admin& admin) {
 void Operator::MoveOffLeavingNodes(fleet::Admin& admin, const coord::Space& space) {
   if (space.wanted.size() >= 3) return;  // It keeps a majority without any one node.
   for (const ReplicaId node : leaving_) {
-    if (IsRemoved(cluster_, node) || !coord::CopyOn(node, space.wanted)) continue;
+    if (IsRemoved(cluster_, node) || !coord::ReplicaOnNode(node, space.wanted)) continue;
     const ReplicaId target = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
-    admin.MoveCopy(space.name, NodeName(node), NodeName(target), Whatever);
+    admin.MoveReplica(space.name, NodeName(node), NodeName(target), Whatever);
   }
 }
 
@@ -118,18 +118,18 @@ void Operator::Change(fleet::Admin& admin, const coord::Space& space) {
   const std::string holder = NodeName(random_.Pick(space.wanted));
   const ReplicaId node = random_.Pick(cluster_.WithStanding(Standing::kMember))->id();
   const std::uint64_t draw = random_.Below(100);
-  if (draw < 55) return admin.MoveCopy(space.name, holder, NodeName(node), Whatever);
+  if (draw < 55) return admin.MoveReplica(space.name, holder, NodeName(node), Whatever);
   if (draw < 70) return admin.MoveLeader(space.name, holder, Whatever);
   if (draw < 80) {
-    const auto resize = [copies = DrawCopies()](coord::Space& row) {
-      row.copies = copies;
+    const auto resize = [replica_count = DrawReplicaCount()](coord::Space& row) {
+      row.replica_count = replica_count;
       return Status();
     };
     return admin.Update(space.name, resize, Whatever);
   }
   if (draw < 85) return admin.Drain(node, true, Whatever);
   if (draw < 95) {
-    const auto set = [after_ms = random_.Between(500, 5'000)](coord::FleetPolicy& policy, const fleet::Nodes&) {
+    const auto set = [after_ms = random_.Between(500, 5'000)](coord::PlacementPolicy& policy, const fleet::Nodes&) {
       policy.replace_after_ms = after_ms;
       policy.draining.clear();
       return Status();

@@ -42,7 +42,7 @@ class Operator {
   void Act(fleet::Admin& admin);
   void Change(fleet::Admin& admin, const coord::Space& space);
   void MoveOffLeavingNodes(fleet::Admin& admin, const coord::Space& space);
-  std::uint32_t DrawCopies();
+  std::uint32_t DrawReplicaCount();
 
   const Options options_;
   Cluster& cluster_;

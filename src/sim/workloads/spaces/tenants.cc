@@ -8,32 +8,32 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::uint64_t kFleetHealsWithinNs = 60 * kSecond;
+constexpr std::uint64_t kSpaceHealTimeoutNs = 60 * kSecond;
 constexpr std::uint64_t kSleepersElectWithinNs = 10 * kSecond;
-constexpr std::uint64_t kFleetLookNs = 200 * kMillisecond;
+constexpr std::uint64_t kSpacePollIntervalNs = 200 * kMillisecond;
 
-std::vector<fleet::Copy*> CopiesOf(GroupId group, const Cluster& cluster) {
-  std::vector<fleet::Copy*> copies;
+std::vector<fleet::Replica*> ReplicasOf(GroupId group, const Cluster& cluster) {
+  std::vector<fleet::Replica*> replicas;
   for (Member* member : cluster.WithStanding(Standing::kMember)) {
     if (!member->running()) continue;
-    if (fleet::Copy* copy = member->spaces().fleet().copies().Find(group)) copies.push_back(copy);
+    if (fleet::Replica* replica = member->spaces().manager().replicas().Find(group)) replicas.push_back(replica);
   }
-  return copies;
+  return replicas;
 }
 
 // Spaces that it leads, and that can do without it.
 std::ptrdiff_t LedAmongThree(Member* member) {
   if (!member->running()) return 0;
-  return std::ranges::count_if(member->spaces().fleet().copies().all(), [](const auto& one) {
+  return std::ranges::count_if(member->spaces().manager().replicas().all(), [](const auto& one) {
     return one.second->leads() && one.second->HostOfAHaltedNode().group().membership().voters.size() >= 3;
   });
 }
 
 // Each as node.generation.
-std::string CopyNames(const std::vector<ReplicaId>& copies) {
+std::string ReplicaNames(const std::vector<ReplicaId>& replicas) {
   std::string names;
-  for (const ReplicaId copy : copies) {
-    names += Numbered(" ", coord::SeatOf(copy).value) + Numbered(".", coord::GenerationOf(copy));
+  for (const ReplicaId replica : replicas) {
+    names += Numbered(" ", coord::NodeTagOf(replica).value) + Numbered(".", coord::GenerationOf(replica));
   }
   return names;
 }
@@ -72,13 +72,13 @@ void Tenants::Turn() {
 bool Tenants::Await(const char* checker, std::uint64_t within_ns,
                     const std::function<std::string(const Watched&)>& lacks) {
   const std::uint64_t until = cluster_.scheduler().now() + within_ns;
-  while (cluster_.RunUntil(cluster_.scheduler().now() + kFleetLookNs)) {
+  while (cluster_.RunUntil(cluster_.scheduler().now() + kSpacePollIntervalNs)) {
     const auto& all = cluster_.monitor().spaces().all();
     const auto lacking =
         std::ranges::find_if(all, [&](const auto& one) { return one.second.listed && !lacks(one.second).empty(); });
     if (lacking == all.end()) return true;
     if (cluster_.scheduler().now() < until) continue;
-    lacking->second.monitor->Report(checker, lacks(lacking->second) + DescribeCopies(lacking->second));
+    lacking->second.monitor->Report(checker, lacks(lacking->second) + DescribeReplicas(lacking->second));
     break;
   }
   return false;
@@ -92,9 +92,9 @@ std::string Tenants::Unplaced(const Watched& space) const {
 
 std::string Tenants::Restless(const Watched& space) const {
   if (!space.monitor->model().leases().empty()) return "a lease does not end";
-  for (const fleet::Copy* copy : CopiesOf(space.row.group, cluster_)) {
-    if (copy->HostOfAHaltedNode().machine().applied().value < space.monitor->entries()) return "a copy stays behind";
-    if (!copy->HostOfAHaltedNode().group().status().asleep) return "a copy does not sleep";
+  for (const fleet::Replica* replica : ReplicasOf(space.row.group, cluster_)) {
+    if (replica->HostOfAHaltedNode().machine().applied().value < space.monitor->entries()) return "a copy stays behind";
+    if (!replica->HostOfAHaltedNode().group().status().asleep) return "a copy does not sleep";
   }
   return Unplaced(space);
 }
@@ -103,23 +103,23 @@ bool Tenants::Settle() {
   if (count_ == 0) return true;
   const auto placed = [this](const Watched& space) { return Unplaced(space); };
   const auto at_rest = [this](const Watched& space) { return Restless(space); };
-  const bool calm = Await("liveness", kFleetHealsWithinNs, placed) && AllServe() &&
-                    Await("sleep", kFleetHealsWithinNs, at_rest) &&
+  const bool calm = Await("liveness", kSpaceHealTimeoutNs, placed) && AllServe() &&
+                    Await("sleep", kSpaceHealTimeoutNs, at_rest) &&
                     cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond);
   if (!calm) return false;
   watching_ = false;
   for (const auto& [group, tenant] : tenants_) tenant->EndWatch(cluster_.monitor().spaces().all().at(group).listed);
-  return SleepersElect() && Await("sleep", kFleetHealsWithinNs, at_rest) && ShrinkSleepers() &&
-         Await("sleep", kFleetHealsWithinNs, at_rest);
+  return SleepersElect() && Await("sleep", kSpaceHealTimeoutNs, at_rest) && ShrinkSleepers() &&
+         Await("sleep", kSpaceHealTimeoutNs, at_rest);
 }
 
 // No client wakes them for it.
 bool Tenants::ShrinkSleepers() {
   const auto shrink = [](coord::Space& row) {
-    row.copies = std::min(row.copies, 2U);
+    row.replica_count = std::min(row.replica_count, 2U);
     return Status();
   };
-  if (Member* leader = cluster_.leader()) leader->spaces().fleet().admin().Update("s1", shrink, [](const Status&) {});
+  if (Member* leader = cluster_.leader()) leader->spaces().manager().admin().Update("s1", shrink, [](const Status&) {});
   return cluster_.RunUntil(cluster_.scheduler().now() + 2 * kSecond);
 }
 
@@ -133,7 +133,7 @@ bool Tenants::AllServe() {
       }
     }
   }
-  return Await("liveness", kFleetHealsWithinNs, [this](const Watched& space) {
+  return Await("liveness", kSpaceHealTimeoutNs, [this](const Watched& space) {
     return unserved_[space.row.group] == 0 ? "" : "not every node serves it";
   });
 }
@@ -143,7 +143,7 @@ void Tenants::AskUntilGood(GroupId group, ReplicaId member, OperationKind kind) 
     if (asked.fate == OperationFate::kGood) {
       --unserved_[group];
     } else if (cluster_.monitor().spaces().all().at(group).listed) {
-      cluster_.scheduler().After(kFleetLookNs, kSimulator, [=, this] { AskUntilGood(group, member, kind); });
+      cluster_.scheduler().After(kSpacePollIntervalNs, kSimulator, [=, this] { AskUntilGood(group, member, kind); });
     }
   });
 }
@@ -154,22 +154,22 @@ bool Tenants::SleepersElect() {
   const std::uint64_t until = cluster_.scheduler().now() + kSleepersElectWithinNs + kSecond;
   if (silent.running()) silent.Pause(until);
   const auto unled = [&](const Watched& space) {
-    std::vector<fleet::Copy*> others = CopiesOf(space.row.group, cluster_);
-    std::erase_if(others, [&](const fleet::Copy* copy) {
-      return coord::CopyOn(silent.id(), {copy->spec().self}) || !copy->votes();
+    std::vector<fleet::Replica*> others = ReplicasOf(space.row.group, cluster_);
+    std::erase_if(others, [&](const fleet::Replica* replica) {
+      return coord::ReplicaOnNode(silent.id(), {replica->spec().self}) || !replica->votes();
     });
     const bool can = 2 * others.size() > space.monitor->members().voters.size();
-    return !can || std::ranges::any_of(others, &fleet::Copy::leads) ? "" : "nobody notices that its leader is silent";
+    return !can || std::ranges::any_of(others, &fleet::Replica::leads) ? "" : "nobody notices that its leader is silent";
   };
   return Await("sleep", kSleepersElectWithinNs, unled) && cluster_.RunUntil(until);
 }
 
 void Tenants::CheckNothingIsLeft() {
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
-    const std::map<GroupId, Bytes> logged = member->spaces().fleet().site().node.log.groups();
-    const std::vector<GroupId> stored = member->spaces().fleet().site().store.groups();
+    const std::map<GroupId, Bytes> logged = member->spaces().manager().site().node.log.groups();
+    const std::vector<GroupId> stored = member->spaces().manager().site().store.groups();
     for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
-      const bool placed = space.listed && coord::CopyOn(member->id(), space.row.placed());
+      const bool placed = space.listed && coord::ReplicaOnNode(member->id(), space.row.placed());
       if (placed ? logged.contains(group) : !logged.contains(group) && std::ranges::count(stored, group) == 0) continue;
       space.monitor->Report("placement",
                             Numbered("node ", member->id().value) + (placed ? " lacks its copy" : " keeps some of it"));
@@ -184,7 +184,7 @@ void Tenants::CheckNothingIsLeft() {
 void Tenants::Judge() {
   if (count_ == 0) return;
   const auto at_rest = [this](const Watched& space) { return Restless(space); };
-  if (!Await("sleep", kFleetHealsWithinNs, at_rest) || !cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond))
+  if (!Await("sleep", kSpaceHealTimeoutNs, at_rest) || !cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond))
     return;
   CheckNothingIsLeft();
   for (const auto& [group, tenant] : tenants_) {
@@ -192,28 +192,28 @@ void Tenants::Judge() {
     const History& history = tenant->workload().history();
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
-    for (const fleet::Copy* copy : CopiesOf(group, cluster_)) {
-      monitor.Report(CheckDurability(history, copy->spec().self, copy->HostOfAHaltedNode().machine()));
+    for (const fleet::Replica* replica : ReplicasOf(group, cluster_)) {
+      monitor.Report(CheckDurability(history, replica->spec().self, replica->HostOfAHaltedNode().machine()));
     }
   }
   if (tenants_.empty()) cluster_.monitor().Report("effort", "no space was made");
 }
 
-std::string Tenants::DescribeCopies(const Watched& space) const {
+std::string Tenants::DescribeReplicas(const Watched& space) const {
   std::ostringstream out;
   out << "\n    table: phase " << static_cast<int>(space.row.phase) << " generation " << space.row.generation
-      << " voters" << CopyNames(space.row.voters) << " wanted" << CopyNames(space.row.wanted) << " leaving"
-      << CopyNames(space.row.leaving);
-  for (const fleet::Copy* copy : CopiesOf(space.row.group, cluster_)) {
-    const replica::GroupStatus status = copy->HostOfAHaltedNode().group().status();
-    const consensus::Membership& members = copy->HostOfAHaltedNode().group().membership();
-    out << "\n    copy" << CopyNames({copy->spec().self}) << " role " << static_cast<int>(status.leadership.role)
+      << " voters" << ReplicaNames(space.row.voters) << " wanted" << ReplicaNames(space.row.wanted) << " leaving"
+      << ReplicaNames(space.row.leaving);
+  for (const fleet::Replica* local_replica : ReplicasOf(space.row.group, cluster_)) {
+    const replica::GroupStatus status = local_replica->HostOfAHaltedNode().group().status();
+    const consensus::Membership& members = local_replica->HostOfAHaltedNode().group().membership();
+    out << "\n    copy" << ReplicaNames({local_replica->spec().self}) << " role " << static_cast<int>(status.leadership.role)
         << " term " << status.leadership.ballot.number << " leader"
-        << CopyNames({status.leadership.leader.value_or(ReplicaId())}) << " applied " << status.applied.value
-        << " charter " << copy->HostOfAHaltedNode().machine().spaces().charter().generation
+        << ReplicaNames({status.leadership.leader.value_or(ReplicaId())}) << " applied " << status.applied.value
+        << " charter " << local_replica->HostOfAHaltedNode().machine().spaces().desired_config().generation
         << (status.asleep ? " asleep" : "") << (status.installing ? " installing" : "") << "; voters"
-        << CopyNames(members.voters) << " outgoing" << CopyNames(members.outgoing) << " learners"
-        << CopyNames(members.learners);
+        << ReplicaNames(members.voters) << " outgoing" << ReplicaNames(members.outgoing) << " learners"
+        << ReplicaNames(members.learners);
   }
   return out.str();
 }

@@ -36,7 +36,7 @@ class Tenants {
   bool SleepersElect();
   bool ShrinkSleepers();
   void CheckNothingIsLeft();
-  std::string DescribeCopies(const Watched& space) const;
+  std::string DescribeReplicas(const Watched& space) const;
 
   const std::uint64_t seed_;
   const std::uint64_t count_;

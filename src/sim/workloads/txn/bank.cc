@@ -25,7 +25,7 @@ std::vector<txn::Part> Bank::Reads() const {
   std::vector<txn::Part> parts = callers_.Spaces();
   std::erase_if(parts, [](const txn::Part& part) { return std::stoull(part.space.substr(1)) > kSpaces; });
   if (parts.size() < kSpaces) return {};
-  parts.push_back({std::string(coord::kDefaultSpace), coord::kFleetGroup, {}});
+  parts.push_back({std::string(coord::kDefaultSpace), coord::kSystemGroup, {}});
   for (txn::Part& part : parts) part.request.success = {coord::RangeRequest{"account/", "account0"}};
   return parts;
 }
@@ -49,7 +49,7 @@ void Bank::Book(const txn::PartAnswer& seen, std::int64_t amount, txn::Part* par
     before = account.value.view();
     modified = account.mod_revision;
   }
-  if (part->group == coord::kFleetGroup) {  // A decision takes plain compares only.
+  if (part->group == coord::kSystemGroup) {  // A decision takes plain compares only.
     part->request.compares = {{coord::Compare::Result::kEqual, coord::Compare::Target::kMod, name, {}, modified, {}}};
   } else if (before.empty() || callers_.random.Chance(500)) {
     part->unchanged = {{name, {}, seen.revision}};
@@ -72,7 +72,7 @@ void Bank::Transfer(const Then& then) {
     Book(seen->parts[from], -amount, &parts[from]);
     Book(seen->parts[to], amount, &parts[to]);
     const Told told = [then](const auto&) { then(); };
-    if (parts[to].group == coord::kFleetGroup && random.Chance(400)) {
+    if (parts[to].group == coord::kSystemGroup && random.Chance(400)) {
       return callers_.UnderRecord({callers_.NewId(), {parts[from]}}, told, parts[to].request);
     }
     callers_.Run({{}, {parts[from], parts[to]}}, told);

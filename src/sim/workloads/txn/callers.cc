@@ -73,7 +73,7 @@ void Callers::AskLedger(const txn::StoreTransaction& asked, coord::TxnRequest pr
   const coord::TxnRequest ledger = fleet::across::RequestOf(asked);
   std::ranges::copy(ledger.compares, std::back_inserter(program.compares));
   std::ranges::copy(ledger.success, std::back_inserter(program.success));
-  Plainly({{}, coord::kFleetGroup, std::move(program)}, [then](const Result<txn::TransactionAnswer>& answer) {
+  Plainly({{}, coord::kSystemGroup, std::move(program)}, [then](const Result<txn::TransactionAnswer>& answer) {
     if (answer.ok()) then(answer->succeeded);
   });
 }

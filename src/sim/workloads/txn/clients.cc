@@ -101,7 +101,7 @@ class Clients::Running {
       const std::vector<txn::Part> spaces = callers_.Spaces();
       if (spaces.empty()) return;
       if (spaces_ > Bank::kSpaces && random_.Chance(400)) {
-        return member.spaces().fleet().admin().Delete(Numbered("s", spaces_), random_.Chance(400),
+        return member.spaces().manager().admin().Delete(Numbered("s", spaces_), random_.Chance(400),
                                                       [](const Status&) {});
       }
       // As a leader would whose clock is far ahead.
@@ -146,7 +146,7 @@ class Clients::Running {
     std::vector<txn::Part> parts = callers_.Spaces();
     std::erase_if(parts, [&](const txn::Part& part) {
       const std::vector<ReplicaId>& voters = cluster_.monitor().spaces().all().at(part.group).row.voters;
-      return voters.size() < 3 && coord::CopyOn(member.id(), voters);
+      return voters.size() < 3 && coord::ReplicaOnNode(member.id(), voters);
     });
     for (txn::Part& part : parts) part.request.success = {coord::PutRequest{"last", {}}};
     return parts;
@@ -176,7 +176,7 @@ class Clients::Running {
     Member& node = *Nodes().front();
     const coord::TxnRequest write{{}, {coord::PutRequest{"both", {}}}, {}};
     const txn::Part in_space{"s1", callers_.Spaces().front().group, write};
-    const txn::Part in_default{std::string(coord::kDefaultSpace), coord::kFleetGroup, write};
+    const txn::Part in_default{std::string(coord::kDefaultSpace), coord::kSystemGroup, write};
     const std::uint64_t wall_ms = static_cast<std::uint64_t>(node.clock().WallNs()) / kMillisecond;
     const txn::RecordName record{txn::MakeTransactionId(wall_ms, 0)};
     const auto succeeded = std::make_shared<int>();
@@ -205,9 +205,9 @@ class Clients::Running {
 
   bool KeepsOutcomes() const {
     for (Member* member : Nodes()) {
-      if (member->spaces().fleet().site().first_group.machine().participant().outcomes().oldest_ms() != 0) return true;
-      for (const auto& [group, copy] : member->spaces().fleet().copies().all()) {
-        if (copy->HostOfAHaltedNode().machine().participant().outcomes().oldest_ms() != 0) return true;
+      if (member->spaces().manager().site().first_group.machine().participant().outcomes().oldest_ms() != 0) return true;
+      for (const auto& [group, replica] : member->spaces().manager().replicas().all()) {
+        if (replica->HostOfAHaltedNode().machine().participant().outcomes().oldest_ms() != 0) return true;
       }
     }
     return false;

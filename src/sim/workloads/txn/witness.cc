@@ -14,7 +14,7 @@ Witness::Witness(Cluster& cluster) : cluster_(cluster) {
   cluster_.monitor().spaces().judge = std::bind_front(&Witness::OnExecuted, this);
 }
 
-void Witness::OnExecuted(GroupId group, ReplicaId copy, const consensus::Entry& entry, const coord::Machine& machine,
+void Witness::OnExecuted(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,
                          const coord::CommandOutcome& outcome) {
   if (entry.kind != consensus::EntryKind::kCommand) return;
   Space& space = spaces_[group];
@@ -37,7 +37,7 @@ void Witness::OnExecuted(GroupId group, ReplicaId copy, const consensus::Entry& 
     if (known.stage != intent.standing.stage) known = {intent.terms, intent.standing.stage, cluster_.scheduler().now()};
   }
   if (outcome.status.ok())
-    TellSteps(coord::DecodeCommand(entry.payload)->body, cluster_.member(ReplicaId(coord::SeatOf(copy).value)));
+    TellSteps(coord::DecodeCommand(entry.payload)->body, cluster_.member(ReplicaId(coord::NodeTagOf(replica).value)));
 }
 
 void Witness::TellSteps(const coord::CommandBody& body, Member& at) const {
@@ -70,12 +70,12 @@ void Witness::OnReleased(GroupId group, const Known& part, Stage end) {
 }
 
 std::string Witness::NameOf(GroupId group) const {
-  if (group == coord::kFleetGroup) return std::string(coord::kDefaultSpace);
+  if (group == coord::kSystemGroup) return std::string(coord::kDefaultSpace);
   return cluster_.monitor().spaces().all().at(group).row.name;
 }
 
 bool Witness::WasForced(GroupId group) const {
-  return group != coord::kFleetGroup &&
+  return group != coord::kSystemGroup &&
          cluster_.monitor().spaces().all().at(group).row.phase == coord::Space::Phase::kForced;
 }
 
@@ -90,7 +90,7 @@ std::size_t Witness::held() const {
 
 std::string Witness::Leftover() const {
   for (const auto& [group, space] : spaces_) {
-    const bool listed = group == coord::kFleetGroup || cluster_.monitor().spaces().all().at(group).listed;
+    const bool listed = group == coord::kSystemGroup || cluster_.monitor().spaces().all().at(group).listed;
     for (const auto& [attempt, known] : space.attempts) {
       if (WasForced(group) || (!listed && known.stage == Stage::kAborted)) continue;
       std::ostringstream out;

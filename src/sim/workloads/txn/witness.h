@@ -43,7 +43,7 @@ class Witness {
     Terms terms;
     std::map<GroupId, Stage> stages = {};
   };
-  void OnExecuted(GroupId group, ReplicaId copy, const consensus::Entry& entry, const coord::Machine& machine,
+  void OnExecuted(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,
                   const coord::CommandOutcome& outcome);
   std::string NameOf(GroupId group) const;
   void TellSteps(const coord::CommandBody& body, Member& at) const;
