@@ -113,7 +113,7 @@ class Node {
     serving_.reactors().MonitorStalls(config_.heartbeat_ns,
                                       [this] { transport_->BroadcastOutOfBand(fleet::Router::BusyNotice()); });
     executor_.Run();
-    spaces_->backends().LendTo({});
+    spaces_->backends().SetWorkers({});
     serving_.reactors().Stop();
     if (!failure_.ok()) return failure_;
     LogInfo("stopping");

@@ -23,10 +23,10 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
  public:
   explicit Parts(SpaceManager& manager) : commons{manager.site(), manager.replicas(), *this} {
     commons.replicas.Observe(this);
-    commons.site.router.BeforeChange([this] { lender.RecallAll(); });
+    commons.site.router.BeforeChange([this] { scheduler.ReclaimAll(); });
   }
   ~Parts() override {
-    lender.RecallAll();
+    scheduler.ReclaimAll();
     commons.site.router.BeforeChange([] {});
     for (auto& [group, space] : spaces) space.calls().Forget();  // what waits may hold a watch or a download
     commons.replicas.StopObserving(this);
@@ -38,9 +38,9 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
     return found == spaces.end() ? nullptr : &found->second;
   }
 
-  remote::SpaceBackend* FindAtHome(GroupId group) {
+  remote::SpaceBackend* FindOnMain(GroupId group) {
     remote::SpaceBackend* space = Find(group);
-    return space == nullptr || space->strand().lent() ? nullptr : space;
+    return space == nullptr || space->strand().offloaded() ? nullptr : space;
   }
 
   remote::SpaceBackend& Open(GroupId group) {
@@ -53,26 +53,26 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
   remote::Commons commons;
   std::map<GroupId, remote::SpaceBackend> spaces;  // that are in use
   const std::uint64_t started_ns = commons.site.now_ns();
-  remote::Lender lender{commons, std::bind_front(&Parts::Open, this)};
+  remote::SpaceScheduler scheduler{commons, std::bind_front(&Parts::Open, this)};
 
  private:
   void TickLater() {
-    if (timer_ != 0 || (spaces.empty() && lender.idle())) return;
+    if (timer_ != 0 || (spaces.empty() && scheduler.idle())) return;
     timer_ = commons.site.node.executor.After(remote::kTickNs, [this] {
       for (auto at = spaces.begin(); at != spaces.end();) {
-        const bool used = at->second.strand().lent() || TickAtHome(at->second);
+        const bool used = at->second.strand().offloaded() || TickOnMain(at->second);
         if (!used) at->second.route().Leave();
         at = used ? std::next(at) : spaces.erase(at);
       }
-      lender.Tick();
+      scheduler.Tick();
       timer_ = 0;
       TickLater();
     });
   }
 
-  bool TickAtHome(remote::SpaceBackend& space) {
+  bool TickOnMain(remote::SpaceBackend& space) {
     if (space.Dozes()) return true;
-    if (Replica* replica = space.desk().replica()) lender.Notice(*replica);
+    if (Replica* replica = space.desk().replica()) scheduler.Notice(*replica);
     return space.Tick();
   }
 
@@ -99,12 +99,12 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
     for (auto& [group, space] : spaces) space.OnSilent(node);
   }
   void OnDrained(GroupId group) override {
-    if (remote::SpaceBackend* space = FindAtHome(group)) space->desk().OnDrained();
+    if (remote::SpaceBackend* space = FindOnMain(group)) space->desk().OnDrained();
   }
 
   void OnTableChanged() override {
     for (auto& [group, space] : spaces) {
-      if (!space.strand().lent()) space.route().OnTableChanged();  // else it was recalled, had its row changed
+      if (!space.strand().offloaded()) space.route().OnTableChanged();  // else it was recalled, had its row changed
     }
   }
   void OnReplicaStarted(Replica& replica) override {
@@ -115,7 +115,7 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
   }
   void OnApplied(Replica& replica) override {
     if (remote::SpaceBackend* space = Find(replica.spec().group)) space->OnApplied();
-    lender.Notice(replica);
+    scheduler.Notice(replica);
     TickLater();
   }
   void OnWithdrawn(Replica& replica) override { OnReplicaStopping(replica); }
@@ -166,21 +166,21 @@ std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {
 
 Backends::Way Backends::Reach(GroupId group) {
   remote::SpaceBackend& space = parts_->Open(group);
-  return {space.Hold(), space, space.strand().movable() ? &space.home() : nullptr};
+  return {space.Hold(), space, space.strand().movable() ? &space.hub() : nullptr};
 }
 
-void Backends::LendTo(std::vector<env::Executor*> reactors) {
-  parts_->lender.UseReactors(std::move(reactors));
+void Backends::SetWorkers(std::vector<env::Executor*> reactors) {
+  parts_->scheduler.UseReactors(std::move(reactors));
 }
 
-LendingCounts Backends::lending() const {
-  return parts_->lender.counts();
+OffloadCounts Backends::offload_counts() const {
+  return parts_->scheduler.counts();
 }
 
 ReplicaId Backends::ServedBy(GroupId group) const {
   remote::SpaceBackend* space = parts_->Find(group);
   if (space == nullptr) return {};
-  return space->strand().lent() ? parts_->commons.site.self : space->route().node();
+  return space->strand().offloaded() ? parts_->commons.site.self : space->route().node();
 }
 
 void Backends::OnViews(std::function<void(GroupId)> changed) {
@@ -194,7 +194,7 @@ void Backends::NameAddressesBy(Addresses addresses) {
 Accounts Backends::accounts() const {
   const remote::Commons& commons = parts_->commons;
   std::uint64_t at_desks = 0;
-  for (auto& [group, space] : parts_->spaces) at_desks += space.strand().lent() ? 0 : space.desk().held();
+  for (auto& [group, space] : parts_->spaces) at_desks += space.strand().offloaded() ? 0 : space.desk().held();
   return {{"bytes asked of spaces", commons.asked.used},
           {"bytes proposed to spaces", commons.proposed.used},
           {"watches and waits in spaces", commons.watches.used},

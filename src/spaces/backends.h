@@ -19,8 +19,8 @@
 #include "spaces/offload/lending.h"
 
 namespace quorate::edge {
-class Home;
-class Shortcuts;
+class MainThreadHub;
+class FastPath;
 }  // namespace quorate::edge
 
 namespace quorate::fleet {
@@ -37,14 +37,14 @@ class Backends final : public coord::Spaces {
   // For who asks through an edge::EdgeBackend, and so lets the space be lent; on a node without reactors, in place.
   struct Way {
     std::shared_ptr<coord::Backend> backend;  // the others are there while it is held
-    edge::Shortcuts& shortcuts;
-    edge::Home* home;  // null: there are no reactors
+    edge::FastPath& fast_path;
+    edge::MainThreadHub* hub;  // null: there are no reactors
   };
   Way Reach(GroupId group);  // REQUIRES another than group 1
 
   // In the place of the former ones, from which all is recalled. REQUIRES FleetOptions::has_reactors, or none.
-  void LendTo(std::vector<env::Executor*> reactors);
-  LendingCounts lending() const;
+  void SetWorkers(std::vector<env::Executor*> reactors);
+  OffloadCounts offload_counts() const;
 
   // The node whose copy a backend that is held asks now; 0: none.
   ReplicaId ServedBy(GroupId group) const;

@@ -12,30 +12,30 @@
 
 namespace quorate::edge {
 
-class Crossing {
+class ThreadBridge {
  public:
   // `window`: null for a reactor that never stops reading.
-  Crossing(Home& home, env::Executor& edge, Window* window)
-      : to_home_(edge, home.executor(), [this] { AskForReceipt(); }),
-        to_edge_(home.executor(), edge, [&home] { home.Publish(); }),
+  ThreadBridge(MainThreadHub& main_thread, env::Executor& worker, Window* window)
+      : to_main_(worker, main_thread.executor(), [this] { AskForReceipt(); }),
+        to_worker_(main_thread.executor(), worker, [&main_thread] { main_thread.Publish(); }),
         window_(window) {}
 
-  void ToHome(Mailbox::Task task, std::span<const std::byte> data = {}) {
-    to_home_.Add(std::move(task), data);
+  void PostToMain(Mailbox::Task task, std::span<const std::byte> data = {}) {
+    to_main_.Add(std::move(task), data);
     if (window_ != nullptr) gathered_bytes_ += window_->Send();
   }
-  void ToEdge(Mailbox::Task task) { to_edge_.Add(std::move(task)); }
-  Mailbox& to_edge() { return to_edge_; }
+  void PostToWorker(Mailbox::Task task) { to_worker_.Add(std::move(task)); }
+  Mailbox& to_worker() { return to_worker_; }
   Window* window() const { return window_; }
 
  private:
   void AskForReceipt() {
     if (window_ == nullptr) return;
-    to_home_.Add([window = window_, bytes = std::exchange(gathered_bytes_, 0)] { window->Taken(bytes); });
+    to_main_.Add([window = window_, bytes = std::exchange(gathered_bytes_, 0)] { window->Taken(bytes); });
   }
 
-  Mailbox to_home_;
-  Mailbox to_edge_;
+  Mailbox to_main_;
+  Mailbox to_worker_;
   Window* const window_;
   std::uint64_t gathered_bytes_ = 0;
 };

@@ -7,16 +7,16 @@ namespace quorate::edge {
 
 class Downloads::Download final : public coord::SnapshotDownload {
  public:
-  Download(Downloads& all, std::uint64_t id) : all_(all), id_(id) { all_.at_edge_[id_] = this; }
+  Download(Downloads& all, std::uint64_t id) : all_(all), id_(id) { all_.on_worker_[id_] = this; }
   ~Download() override {
-    all_.at_edge_.erase(id_);
-    all_.crossing_.ToHome([&all = all_, id = id_] { all.at_home_.erase(id); });
+    all_.on_worker_.erase(id_);
+    all_.bridge_.PostToMain([&all = all_, id = id_] { all.on_main_.erase(id); });
   }
 
   std::uint64_t size_estimate_bytes() const override { return estimate_bytes_; }
   void Next(std::function<void(Result<Piece>)> done) override {
     done_ = std::move(done);
-    all_.crossing_.ToHome([&all = all_, id = id_] { all.ReadNext(id); });
+    all_.bridge_.PostToMain([&all = all_, id = id_] { all.ReadNext(id); });
   }
   void Take(std::uint64_t estimate_bytes, const Result<Piece>& piece) {
     estimate_bytes_ = estimate_bytes;
@@ -32,12 +32,12 @@ class Downloads::Download final : public coord::SnapshotDownload {
 
 std::unique_ptr<coord::SnapshotDownload> Downloads::Open(coord::SnapshotFormat format) {
   const std::uint64_t id = ++last_id_;
-  crossing_.ToHome([this, id, format] { at_home_.emplace(id, group_.OpenSnapshot(format)); });
+  bridge_.PostToMain([this, id, format] { on_main_.emplace(id, group_.OpenSnapshot(format)); });
   return std::make_unique<Download>(*this, id);
 }
 
 void Downloads::ReadNext(std::uint64_t id) {
-  const auto& opened = at_home_.at(id);
+  const auto& opened = on_main_.at(id);
   if (!opened.ok()) return Tell(id, 0, opened.status());
   coord::SnapshotDownload& download = **opened;
   download.Next(
@@ -45,8 +45,8 @@ void Downloads::ReadNext(std::uint64_t id) {
 }
 
 void Downloads::Tell(std::uint64_t id, std::uint64_t estimate_bytes, Result<Piece> piece) {
-  crossing_.ToEdge([this, id, estimate_bytes, piece = std::move(piece)] {
-    if (const auto found = at_edge_.find(id); found != at_edge_.end()) found->second->Take(estimate_bytes, piece);
+  bridge_.PostToWorker([this, id, estimate_bytes, piece = std::move(piece)] {
+    if (const auto found = on_worker_.find(id); found != on_worker_.end()) found->second->Take(estimate_bytes, piece);
   });
 }
 

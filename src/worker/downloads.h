@@ -14,7 +14,7 @@ namespace quorate::edge {
 
 class Downloads {
  public:
-  Downloads(coord::Backend& group, Crossing& crossing) : group_(group), crossing_(crossing) {}
+  Downloads(coord::Backend& group, ThreadBridge& bridge) : group_(group), bridge_(bridge) {}
 
   std::unique_ptr<coord::SnapshotDownload> Open(coord::SnapshotFormat format);
 
@@ -27,10 +27,10 @@ class Downloads {
   void Tell(std::uint64_t id, std::uint64_t estimate_bytes, Result<Piece> piece);
 
   coord::Backend& group_;
-  Crossing& crossing_;
+  ThreadBridge& bridge_;
   std::uint64_t last_id_ = 0;
-  std::map<std::uint64_t, Download*> at_edge_;
-  std::map<std::uint64_t, Result<std::unique_ptr<coord::SnapshotDownload>>> at_home_;
+  std::map<std::uint64_t, Download*> on_worker_;
+  std::map<std::uint64_t, Result<std::unique_ptr<coord::SnapshotDownload>>> on_main_;
 };
 
 }  // namespace quorate::edge

@@ -23,14 +23,14 @@
 
 namespace quorate::edge {
 
-class EdgeBackend final : public coord::Backend, public Shortcuts {
+class WorkerBackend final : public coord::Backend, public FastPath {
  public:
-  EdgeBackend(Home& home, env::Executor& executor, Intake intake = {});
+  WorkerBackend(MainThreadHub& main_thread, env::Executor& executor, Intake intake = {});
   // Of a space, within the edge's one window, if it has any. It is made on the edge's thread.
-  EdgeBackend(Home& home, Shortcuts& onward, env::Executor& executor, Window* window);
-  ~EdgeBackend() override;
+  WorkerBackend(MainThreadHub& main_thread, FastPath& onward, env::Executor& executor, Window* window);
+  ~WorkerBackend() override;
   // Destroys one that is idle(), and then `group`, behind all that is under way for it.
-  static void Retire(std::shared_ptr<EdgeBackend> backend, std::shared_ptr<const void> group);
+  static void Retire(std::shared_ptr<WorkerBackend> backend, std::shared_ptr<const void> group);
 
   void Propose(const coord::RequestContext& context, coord::Command command,
                std::function<void(Result<coord::CommandOutcome>)> done) override;
@@ -54,7 +54,7 @@ class EdgeBackend final : public coord::Backend, public Shortcuts {
                       std::function<void(ProposedOrNot)> done) override;
 
   bool LagsWithEvents() { return watches_.feed().Lags(); }  // asked on home's thread
-  Crossing& crossing() { return crossing_; }
+  ThreadBridge& bridge() { return bridge_; }
   bool idle() const;
 
  private:
@@ -69,24 +69,24 @@ class EdgeBackend final : public coord::Backend, public Shortcuts {
     coord::Query query;
     Scale scale;
   };
-  using SmallReads = Trips<SmallRead, ReadOrNot>;
+  using SmallReads = PendingCalls<SmallRead, ReadOrNot>;
 
-  void WeighAndRead(SmallReads::Trip& trip);  // at home
+  void WeighAndRead(SmallReads::Call& call);  // at home
 
   const std::unique_ptr<Window> own_window_;
-  Crossing crossing_;
-  Home& home_;
+  ThreadBridge bridge_;
+  MainThreadHub& main_thread_;
   coord::Backend& group_;              // touched at home only
-  Shortcuts* const onward_ = nullptr;  // the same; of a group that may be on another node
-  mutable Home::View view_;
+  FastPath* const onward_ = nullptr;  // the same; of a group that may be on another node
+  mutable MainThreadHub::View view_;
   Watches watches_;
-  Downloads downloads_{group_, crossing_};
+  Downloads downloads_{group_, bridge_};
   // Last, for what waits for an answer may hold a watch or a download.
-  Trips<Asked<coord::Command>, Result<coord::CommandOutcome>> proposals_{crossing_};
-  Trips<Asked<coord::Query>, Result<coord::Answer>> reads_{crossing_};
-  Trips<coord::RequestContext, Status> checks_{crossing_};
-  SmallReads small_reads_{crossing_};
-  Trips<Asked<coord::Command>, ProposedOrNot> small_proposals_{crossing_};
+  PendingCalls<Asked<coord::Command>, Result<coord::CommandOutcome>> proposals_{bridge_};
+  PendingCalls<Asked<coord::Query>, Result<coord::Answer>> reads_{bridge_};
+  PendingCalls<coord::RequestContext, Status> checks_{bridge_};
+  SmallReads small_reads_{bridge_};
+  PendingCalls<Asked<coord::Command>, ProposedOrNot> small_proposals_{bridge_};
 };
 
 }  // namespace quorate::edge

@@ -16,14 +16,14 @@
 
 namespace quorate::edge {
 
-class Home {
+class MainThreadHub {
  public:
   struct View {
     coord::ClusterView cluster;
     std::uint64_t version = 0;
   };
 
-  Home(coord::Backend& backend, env::Executor& executor) : backend_(backend), executor_(executor) { Publish(); }
+  MainThreadHub(coord::Backend& backend, env::Executor& executor) : backend_(backend), executor_(executor) { Publish(); }
 
   coord::Backend& backend() const { return backend_; }
   env::Executor& executor() const { return executor_; }

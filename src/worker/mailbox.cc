@@ -25,11 +25,11 @@ void Mailbox::Send() {
   ++mark_;
   {
     const std::lock_guard lock(mutex_);
-    if (!crossing_.empty()) {
-      crossing_.insert(crossing_.end(), std::move_iterator(gathered_.begin()), std::move_iterator(gathered_.end()));
+    if (!sent_.empty()) {
+      sent_.insert(sent_.end(), std::move_iterator(gathered_.begin()), std::move_iterator(gathered_.end()));
       return gathered_.clear();
     }
-    crossing_.swap(gathered_);
+    sent_.swap(gathered_);
   }
   receiver_.Post([this] { Receive(); });
 }
@@ -37,7 +37,7 @@ void Mailbox::Send() {
 void Mailbox::Receive() {
   {
     const std::lock_guard lock(mutex_);
-    running_.swap(crossing_);
+    running_.swap(sent_);
   }
   for (auto letter = running_.begin(); letter != running_.end(); ++letter) {
     if (const auto next = letter + 1; next != running_.end()) {

@@ -47,7 +47,7 @@ class Mailbox {
   std::vector<Letter> gathered_;
   std::uint64_t mark_ = 0;
   alignas(kCacheLine) std::mutex mutex_;
-  std::vector<Letter> crossing_;  // under the lock; unless it is empty, the receiver was told
+  std::vector<Letter> sent_;  // under the lock; unless it is empty, the receiver was told
   std::vector<Letter> running_;   // the receiver's
 };
 

@@ -73,8 +73,8 @@ std::uint64_t Scale::Weigh(coord::Backend& group, const coord::RequestContext& c
 Result<std::uint64_t> Weigh(coord::Backend& group, const coord::RequestContext& context,
                             const coord::CommandBody& body) {
   Result<std::uint64_t> bytes = std::uint64_t{0};
-  const std::shared_ptr<const coord::CommandBody> lent(std::shared_ptr<void>(), &body);
-  group.Read(context, coord::SizeQuery{lent}, [&bytes](const Result<coord::Answer>& told) {
+  const std::shared_ptr<const coord::CommandBody> borrowed(std::shared_ptr<void>(), &body);
+  group.Read(context, coord::SizeQuery{borrowed}, [&bytes](const Result<coord::Answer>& told) {
     bytes = told.ok() ? Result<std::uint64_t>(std::get<std::uint64_t>(told->body)) : told.status();
   });
   return bytes;

@@ -24,12 +24,12 @@ struct NotSmall {
   std::uint64_t bytes = 0;
 };
 
-class Shortcuts {
+class FastPath {
  public:
   using ReadOrNot = std::variant<Result<coord::Answer>, NotSmall<coord::Query>>;
   using ProposedOrNot = std::variant<Result<coord::CommandOutcome>, NotSmall<coord::CommandBody>>;
 
-  virtual ~Shortcuts() = default;
+  virtual ~FastPath() = default;
   // Behind a barrier, unless `serializable`. REQUIRES a RangeQuery or a TxnQuery.
   virtual void ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
                            std::function<void(ReadOrNot)> done) = 0;

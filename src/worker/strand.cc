@@ -16,32 +16,32 @@ constexpr std::size_t kStrandTasksKept = 64;  // the room that a burst took beyo
 
 // ---- moving
 
-void Strand::Lend(env::Executor& reactor) {
-  CHECK(movable_ && !lent_ && !kept());
+void Strand::Offload(env::Executor& reactor) {
+  CHECK(movable_ && !offloaded_ && !kept());
   for (const auto& [id, timer] : timers_) {
-    if (timer.stay == stay_) home_.Cancel(timer.there);
+    if (timer.stay == stay_) main_thread_.Cancel(timer.there);
   }
   Move(reactor);
 }
 
-void Strand::Recall() {
+void Strand::Reclaim() {
   CHECK(!CallerIsAway());
-  if (!lent_) return;
-  Move(home_);
-  if (outgoing_ != 0) home_.Post([self = shared_from_this()] { self->RunAtHome(); });  // its reactor may be held up
+  if (!offloaded_) return;
+  Move(main_thread_);
+  if (outgoing_ != 0) main_thread_.Post([self = shared_from_this()] { self->DrainMainQueue(); });  // its reactor may be held up
 }
 
 std::shared_ptr<const void> Strand::Keep() {
-  Recall();
+  Reclaim();
   was_kept_ = true;
   if (keepers_ == nullptr) keepers_ = std::make_shared<bool>();
   return keepers_;
 }
 
-void Strand::GoHome(Task task) {
-  if (!lent_) return task();
-  home_.Post([self = shared_from_this(), task = std::move(task)] {
-    self->Recall();
+void Strand::ReturnToMain(Task task) {
+  if (!offloaded_) return task();
+  main_thread_.Post([self = shared_from_this(), task = std::move(task)] {
+    self->Reclaim();
     task();
   });
 }
@@ -51,7 +51,7 @@ void Strand::Move(env::Executor& to) {
   ++open_stay_;
   const std::lock_guard running(running_);
   std::unique_lock lock(mutex_);
-  lent_ = &to != &home_;
+  offloaded_ = &to != &main_thread_;
   where_ = &to;
   ++stay_;
   Schedule(std::move(lock));
@@ -78,7 +78,7 @@ void Strand::Enter(std::uint64_t stay, Work work) {
   if (stay != open_stay_) return;
   const std::lock_guard running(running_);
   if (stay != open_stay_) return;
-  running_away = lent_ ? this : nullptr;
+  running_away = offloaded_ ? this : nullptr;
   work();
   running_away = nullptr;
 }
@@ -111,18 +111,18 @@ void Strand::SendOut(Task task) {
   ++outgoing_;
   {
     const std::lock_guard lock(mutex_);
-    for_home_.push_back(std::move(task));
-    if (for_home_.size() > 1) return;
+    main_queue_.push_back(std::move(task));
+    if (main_queue_.size() > 1) return;
   }
   where_->Post([self = shared_from_this()]() mutable {
-    env::Executor& home = self->home_;
-    home.Post([self = std::move(self)] { self->RunAtHome(); });
+    env::Executor& main_thread = self->main_thread_;
+    main_thread.Post([self = std::move(self)] { self->DrainMainQueue(); });
   });
 }
 
-void Strand::RunAtHome() {
+void Strand::DrainMainQueue() {
   std::unique_lock lock(mutex_);
-  std::vector<Task> tasks = std::exchange(for_home_, {});
+  std::vector<Task> tasks = std::exchange(main_queue_, {});
   lock.unlock();
   for (Task& task : tasks) {
     task();

@@ -28,16 +28,16 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   using Task = std::function<void()>;
 
   // One that is not `movable` is never lent, and costs nothing: its executor is home's.
-  Strand(env::Executor& home, const env::Clock& clock, bool movable) : home_(home), clock_(clock), movable_(movable) {}
+  Strand(env::Executor& main_thread, const env::Clock& clock, bool movable) : main_thread_(main_thread), clock_(clock), movable_(movable) {}
 
-  env::Executor& executor() { return movable_ ? *this : home_; }
+  env::Executor& executor() { return movable_ ? *this : main_thread_; }
   bool movable() const { return movable_; }
-  bool lent() const { return lent_; }
-  bool IsWithCaller() const { return !lent_ || running_away == this; }
+  bool offloaded() const { return offloaded_; }
+  bool IsWithCaller() const { return !offloaded_ || running_away == this; }
   static bool CallerIsAway() { return running_away != nullptr; }  // in a task of one that is lent
 
-  void Lend(env::Executor& reactor);  // REQUIRES that it is neither lent nor kept, and not from its own tasks
-  void Recall();
+  void Offload(env::Executor& reactor);  // REQUIRES that it is neither lent nor kept, and not from its own tasks
+  void Reclaim();
   // Recalls it; it is kept until the last copy of the result is gone.
   [[nodiscard]] std::shared_ptr<const void> Keep();
   bool kept() const { return keepers_.use_count() > 1; }
@@ -46,18 +46,18 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   // Each runs `task` from inside while the strand is at home and nothing would be overtaken.
   // From home, on the strand: as Executor::Dispatch.
   template <class Work>
-  void FromHome(Work&& task) {
-    if (lent_ || incoming_ != 0) return SendIn(std::forward<Work>(task));
+  void RunOnStrand(Work&& task) {
+    if (offloaded_ || incoming_ != 0) return SendIn(std::forward<Work>(task));
     task();
   }
   // From the strand, at home. The strand may be running elsewhere meanwhile: `task` leaves its state alone.
   template <class Work>
-  void ToHome(Work&& task) {
-    if (lent_ || outgoing_ != 0) return SendOut(std::forward<Work>(task));
+  void RunOnMain(Work&& task) {
+    if (offloaded_ || outgoing_ != 0) return SendOut(std::forward<Work>(task));
     task();
   }
   // From the strand, at home and with the strand there: for what is out of the ordinary.
-  void GoHome(Task task = [] {});
+  void ReturnToMain(Task task = [] {});
 
  private:
   struct Timer {
@@ -68,7 +68,7 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   };
 
   void Post(Task task) override;
-  void Dispatch(Task task) override { FromHome(std::move(task)); }
+  void Dispatch(Task task) override { RunOnStrand(std::move(task)); }
   env::TimerId After(std::uint64_t delay_ns, Task task) override;
   void Cancel(env::TimerId timer) override;
 
@@ -81,17 +81,17 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   void SetTimersAnew();
   void SendIn(Task task);
   void SendOut(Task task);
-  void RunAtHome();
+  void DrainMainQueue();
 
   static inline thread_local const Strand* running_away = nullptr;
 
-  env::Executor& home_;
+  env::Executor& main_thread_;
   const env::Clock& clock_;
   const bool movable_;
 
   // Changed by home under both locks. Stays are numbered: what was left with a reactor in a former one does nothing.
-  bool lent_ = false;
-  env::Executor* where_ = &home_;
+  bool offloaded_ = false;
+  env::Executor* where_ = &main_thread_;
   std::uint64_t stay_ = 1;
   std::atomic<std::uint64_t> open_stay_ = 1;                // in which tasks may still begin
   std::atomic<std::uint32_t> incoming_ = 0, outgoing_ = 0;  // that have yet to run
@@ -103,7 +103,7 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   std::uint64_t timers_stay_ = 1;
 
   std::mutex mutex_;
-  std::vector<Task> posted_, for_home_;
+  std::vector<Task> posted_, main_queue_;
   bool scheduled_ = false;  // where_ will run what is posted
 
   std::shared_ptr<const void> keepers_;

@@ -36,21 +36,21 @@ class StrandTest : public testing::Test {
   template <class Task>
   auto Ask(Task task) {
     std::optional<decltype(task())> told;
-    strand_->executor().Post([&] { strand_->ToHome([&told, answer = task()] { told = answer; }); });
-    EXPECT_TRUE(home_.RunUntil([&] { return told.has_value(); }, kPatienceNs));
+    strand_->executor().Post([&] { strand_->RunOnMain([&told, answer = task()] { told = answer; }); });
+    EXPECT_TRUE(main_thread_.RunUntil([&] { return told.has_value(); }, kPatienceNs));
     return told.value();
   }
 
   env::PosixClock clock_;
-  env::AsioExecutor home_;
-  const std::shared_ptr<Strand> strand_ = std::make_shared<Strand>(home_, clock_, true);
+  env::AsioExecutor main_thread_;
+  const std::shared_ptr<Strand> strand_ = std::make_shared<Strand>(main_thread_, clock_, true);
   std::array<OtherReactor, 2> others_;
 };
 
 TEST_F(StrandTest, RunsWhereItIsLent) {
   const auto where = [] { return std::this_thread::get_id(); };
   EXPECT_EQ(Ask(where), where());
-  strand_->Lend(others_[0].executor);
+  strand_->Offload(others_[0].executor);
   EXPECT_FALSE(strand_->IsWithCaller());
   EXPECT_EQ(Ask(where), others_[0].thread.get_id());
   EXPECT_TRUE(Ask([this] { return strand_->IsWithCaller() && Strand::CallerIsAway(); }));
@@ -61,30 +61,30 @@ TEST_F(StrandTest, RunsWhereItIsLent) {
 
 TEST_F(StrandTest, AtHomeNothingWaits) {
   int ran = 0;
-  strand_->FromHome([&] { ++ran; });
-  strand_->ToHome([&] { ++ran; });
-  strand_->GoHome([&] { ++ran; });
+  strand_->RunOnStrand([&] { ++ran; });
+  strand_->RunOnMain([&] { ++ran; });
+  strand_->ReturnToMain([&] { ++ran; });
   EXPECT_EQ(ran, 3);
-  EXPECT_EQ(&Strand(home_, clock_, false).executor(), &home_);
+  EXPECT_EQ(&Strand(main_thread_, clock_, false).executor(), &main_thread_);
 }
 
 TEST_F(StrandTest, GoesHomeWhenItAsksTo) {
-  strand_->Lend(others_[0].executor);
-  std::optional<bool> lent_then;
-  strand_->executor().Post([&] { strand_->GoHome([&] { lent_then = strand_->lent(); }); });
-  ASSERT_TRUE(home_.RunUntil([&] { return lent_then.has_value(); }, kPatienceNs));
-  EXPECT_EQ(lent_then, false);
+  strand_->Offload(others_[0].executor);
+  std::optional<bool> was_offloaded;
+  strand_->executor().Post([&] { strand_->ReturnToMain([&] { was_offloaded = strand_->offloaded(); }); });
+  ASSERT_TRUE(main_thread_.RunUntil([&] { return was_offloaded.has_value(); }, kPatienceNs));
+  EXPECT_EQ(was_offloaded, false);
 }
 
 TEST_F(StrandTest, WhatAReactorThatStandsStillWasGivenIsDoneAtHome) {
   env::AsioExecutor never_runs;
   std::vector<int> order;
   strand_->executor().After(0, [&] { order.push_back(3); });
-  strand_->Lend(never_runs);
-  strand_->FromHome([&] { order.push_back(1); });
-  strand_->Recall();
-  strand_->FromHome([&] { order.push_back(2); });
-  ASSERT_TRUE(home_.RunUntil([&] { return order.size() == 3; }, kPatienceNs));
+  strand_->Offload(never_runs);
+  strand_->RunOnStrand([&] { order.push_back(1); });
+  strand_->Reclaim();
+  strand_->RunOnStrand([&] { order.push_back(2); });
+  ASSERT_TRUE(main_thread_.RunUntil([&] { return order.size() == 3; }, kPatienceNs));
   EXPECT_EQ(order, (std::vector{1, 2, 3}));
 }
 
@@ -95,7 +95,7 @@ TEST_F(StrandTest, KeepsEveryOrderAndEveryTimerOverManyMoves) {
   const auto in_turn = [&](int& counter, int number) {
     EXPECT_EQ(counter++, number);
     ++all;
-    strand_->ToHome([&received, mine = sent++] { EXPECT_EQ(received++, mine); });
+    strand_->RunOnMain([&received, mine = sent++] { EXPECT_EQ(received++, mine); });
   };
   std::thread third([&] {
     for (int i = 0; i < kEach; ++i) strand_->executor().Post([&, i] { in_turn(posted, i); });
@@ -103,18 +103,18 @@ TEST_F(StrandTest, KeepsEveryOrderAndEveryTimerOverManyMoves) {
   std::mt19937 random(1);
   int given = 0;
   std::function<void()> turn = [&] {
-    strand_->FromHome([&, i = given++] {
+    strand_->RunOnStrand([&, i = given++] {
       in_turn(dispatched, i);
       strand_->executor().After(i % 7 * 10'000, [&] { in_turn(rung, rung); });
       strand_->executor().Cancel(strand_->executor().After(0, [] { ADD_FAILURE() << "it was cancelled"; }));
     });
-    if (random() % 8 == 0) strand_->lent() ? strand_->Recall() : strand_->Lend(others_[random() % 2].executor);
-    if (given < kEach) home_.Post(turn);
+    if (random() % 8 == 0) strand_->offloaded() ? strand_->Reclaim() : strand_->Offload(others_[random() % 2].executor);
+    if (given < kEach) main_thread_.Post(turn);
   };
-  home_.Post(turn);
-  EXPECT_TRUE(home_.RunUntil([&] { return received == 3 * kEach; }, kPatienceNs));
+  main_thread_.Post(turn);
+  EXPECT_TRUE(main_thread_.RunUntil([&] { return received == 3 * kEach; }, kPatienceNs));
   third.join();
-  strand_->Recall();
+  strand_->Reclaim();
   EXPECT_EQ((std::array{dispatched, posted, rung, all}), (std::array{kEach, kEach, kEach, 3 * kEach}));
 }
 

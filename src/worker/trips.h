@@ -17,17 +17,17 @@
 namespace quorate::edge {
 
 template <class Question, class Value>
-class Trips {
+class PendingCalls {
  public:
-  class Trip {
+  class Call {
    public:
-    Trip(Trips& all, Question&& asked, std::function<void(Value)>&& done)
+    Call(PendingCalls& all, Question&& asked, std::function<void(Value)>&& done)
         : question(std::move(asked)), all_(all), done_(std::move(done)) {}
 
     // Once; home does not touch the trip afterwards.
     void Answer(Value&& value) {
       answer_.emplace(std::move(value));
-      all_.crossing_.ToEdge([this] {
+      all_.bridge_.PostToWorker([this] {
         done_(*std::move(answer_));
         all_.open_.erase(place_);
       });
@@ -39,27 +39,27 @@ class Trips {
     Question question;
 
    private:
-    friend Trips;
-    Trips& all_;
+    friend PendingCalls;
+    PendingCalls& all_;
     const std::function<void(Value)> done_;
     std::optional<Value> answer_;
-    typename std::list<Trip>::iterator place_;
+    typename std::list<Call>::iterator place_;
   };
 
-  explicit Trips(Crossing& crossing) : crossing_(crossing) {}
+  explicit PendingCalls(ThreadBridge& bridge) : bridge_(bridge) {}
 
   // `ask` is called with the trip at home. If it is no larger than a pointer, the trip is all that is allocated.
   template <class Ask>
   void Begin(Question&& question, std::function<void(Value)>&& done, Ask ask) {
-    Trip& trip = open_.emplace_front(*this, std::move(question), std::move(done));
-    trip.place_ = open_.begin();
-    crossing_.ToHome([&trip, ask = std::move(ask)] { ask(trip); }, std::as_bytes(std::span(&trip, 1)));
+    Call& call = open_.emplace_front(*this, std::move(question), std::move(done));
+    call.place_ = open_.begin();
+    bridge_.PostToMain([&call, ask = std::move(ask)] { ask(call); }, std::as_bytes(std::span(&call, 1)));
   }
   bool empty() const { return open_.empty(); }
 
  private:
-  Crossing& crossing_;
-  std::list<Trip> open_;
+  ThreadBridge& bridge_;
+  std::list<Call> open_;
 };
 
 }  // namespace quorate::edge

@@ -46,13 +46,13 @@ void WatchFeed::Stream::OnEvents(std::int64_t id, Revision revision, std::vector
 }
 
 void WatchFeed::Stream::OnCompacted(std::int64_t id, Revision compact_revision) {
-  feed_.crossing_.ToEdge([&receiver = feed_.receiver_, id, compact_revision] {
+  feed_.bridge_.PostToWorker([&receiver = feed_.receiver_, id, compact_revision] {
     receiver.OnCompacted(static_cast<coord::WatchHandle>(id), compact_revision);
   });
 }
 
 bool WatchFeed::Stream::CanTake() const {
-  if (under_way_ <= kStreamBytesMax && feed_.under_way_ <= kEdgeBytesMax) return !full;
+  if (under_way_ <= kStreamBytesMax && feed_.under_way_ <= kWorkerBytesMax) return !full;
   feed_.ResumeWhenTaken();
   return false;
 }
@@ -93,7 +93,7 @@ void WatchFeed::AskProgress(std::vector<coord::WatchHandle> watches,
 
 void WatchFeed::Send(Stream& stream, coord::WatchHandle watch, Revision revision,
                      std::vector<coord::WatchEvent> events) {
-  Mailbox& mailbox = crossing_.to_edge();
+  Mailbox& mailbox = bridge_.to_worker();
   if (last_ == nullptr || last_mark_ != mailbox.mark() || !std::ranges::equal(events, last_->events, IsSame)) {
     const std::uint64_t bytes = BytesOf(events);
     auto delivery = std::make_shared<Delivery>(Delivery{revision, bytes, std::move(events), {}});
@@ -132,8 +132,8 @@ bool WatchFeed::Lags() {
 // There and back, behind all that is under way.
 void WatchFeed::ResumeWhenTaken() {
   if (std::exchange(resuming_, true)) return;
-  crossing_.ToEdge([this] {
-    crossing_.ToHome([this] {
+  bridge_.PostToWorker([this] {
+    bridge_.PostToMain([this] {
       resuming_ = false;
       Resume();
     });

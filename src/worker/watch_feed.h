@@ -22,7 +22,7 @@ namespace quorate::edge {
 class WatchFeed {
  public:
   static constexpr std::uint64_t kStreamBytesMax = 256 << 10;
-  static constexpr std::uint64_t kEdgeBytesMax = 8 << 20;
+  static constexpr std::uint64_t kWorkerBytesMax = 8 << 20;
 
   // For one sink of the edge. It lives until nothing is under way for it.
   class Stream final : public coord::WatchSink {
@@ -47,8 +47,8 @@ class WatchFeed {
     virtual void OnCompacted(coord::WatchHandle watch, Revision compact_revision) = 0;
   };
 
-  WatchFeed(coord::Backend& group, Crossing& crossing, Receiver& receiver)
-      : group_(group), crossing_(crossing), receiver_(receiver) {}
+  WatchFeed(coord::Backend& group, ThreadBridge& bridge, Receiver& receiver)
+      : group_(group), bridge_(bridge), receiver_(receiver) {}
   ~WatchFeed();
 
   // In the place of the one that has this handle, if there is one.
@@ -70,7 +70,7 @@ class WatchFeed {
   void ResumeWhenTaken();
 
   coord::Backend& group_;
-  Crossing& crossing_;
+  ThreadBridge& bridge_;
   Receiver& receiver_;
   absl::btree_map<coord::WatchHandle, coord::WatchHandle> at_hub_;
   absl::btree_map<coord::WatchHandle, std::function<void(Result<Revision>)>> beginning_;  // perhaps on another node

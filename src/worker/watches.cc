@@ -34,8 +34,8 @@ void Watches::Begin(coord::WatchHandle handle, coord::RequestContext context,
         if (!began.ok()) Cancel(handle);
         created(std::move(began));
       },
-      [this, handle, context = std::move(context), stream = watch.sink->stream.get()](auto& trip) {
-        feed_.Add(handle, context, std::move(trip.question), stream, trip.Answerer());
+      [this, handle, context = std::move(context), stream = watch.sink->stream.get()](auto& call) {
+        feed_.Add(handle, context, std::move(call.question), stream, call.Answerer());
       });
 }
 
@@ -44,10 +44,10 @@ void Watches::Cancel(coord::WatchHandle handle) {
   if (found == watches_.end()) return;
   Sink& sink = *found->second.sink;
   watches_.erase(found);
-  crossing_.ToHome([this, handle] { feed_.Cancel(handle); });
+  bridge_.PostToMain([this, handle] { feed_.Cancel(handle); });
   if (--sink.watches > 0) return;
   // The stream goes home and back, behind all that names it.
-  crossing_.ToHome([this, stream = std::move(sink.stream)] { crossing_.ToEdge([stream] {}); });
+  bridge_.PostToMain([this, stream = std::move(sink.stream)] { bridge_.PostToWorker([stream] {}); });
   full_.erase(&sink);
   sinks_.erase(sinks_.find(sink.real));
 }
@@ -58,7 +58,7 @@ void Watches::AskProgress(std::vector<coord::WatchHandle> handles, std::function
     done(given ? reached : std::nullopt);
   };
   progress_.Begin(std::move(handles), std::move(answer),
-                  [this](auto& trip) { feed_.AskProgress(std::move(trip.question), trip.Answerer()); });
+                  [this](auto& call) { feed_.AskProgress(std::move(call.question), call.Answerer()); });
 }
 
 Watches::Watch* Watches::FindBegun(coord::WatchHandle handle) {
@@ -105,7 +105,7 @@ void Watches::Resume() {
       sink->stream->full = !sink->real->CanTake();
       return !sink->stream->full;
     });
-    if (freed > 0) crossing_.ToHome([this] { feed_.Resume(); });
+    if (freed > 0) bridge_.PostToMain([this] { feed_.Resume(); });
     if (!full_.empty()) LookLater();
   });
 }

@@ -21,8 +21,8 @@ namespace quorate::edge {
 
 class Watches final : private WatchFeed::Receiver {
  public:
-  Watches(coord::Backend& group, Crossing& crossing, env::Executor& executor)
-      : crossing_(crossing), executor_(executor), feed_(group, crossing, *this) {}
+  Watches(coord::Backend& group, ThreadBridge& bridge, env::Executor& executor)
+      : bridge_(bridge), executor_(executor), feed_(group, bridge, *this) {}
 
   // All as of coord::Backend.
   coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
@@ -55,7 +55,7 @@ class Watches final : private WatchFeed::Receiver {
   bool HasRoom(Sink& sink);  // if not, home is told
   void LookLater();
 
-  Crossing& crossing_;
+  ThreadBridge& bridge_;
   env::Executor& executor_;
   std::unordered_map<coord::WatchSink*, Sink> sinks_;
   std::unordered_set<Sink*> full_;
@@ -63,8 +63,8 @@ class Watches final : private WatchFeed::Receiver {
   coord::WatchHandle last_handle_ = 0;
   bool looks_soon_ = false;
   bool looks_later_ = false;
-  Trips<coord::WatchRequest, Result<Revision>> beginnings_{crossing_};
-  Trips<std::vector<coord::WatchHandle>, std::optional<Revision>> progress_{crossing_};
+  PendingCalls<coord::WatchRequest, Result<Revision>> beginnings_{bridge_};
+  PendingCalls<std::vector<coord::WatchHandle>, std::optional<Revision>> progress_{bridge_};
   WatchFeed feed_;
 };
 

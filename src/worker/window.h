@@ -27,7 +27,7 @@ class Window {
   static constexpr std::uint64_t kUnderWayBytesMax = 8 << 20;
   static constexpr std::uint64_t kTaskBytes = 1024;  // what a request holds besides its own
 
-  Window(env::Executor& edge, Intake intake) : edge_(edge), intake_(std::move(intake)) {}
+  Window(env::Executor& worker, Intake intake) : worker_(worker), intake_(std::move(intake)) {}
 
   // One more task is sent. Returns its weight, which is owed to Taken.
   std::uint64_t Send() {
@@ -38,7 +38,7 @@ class Window {
   }
   void Taken(std::uint64_t bytes) {
     taken_ += bytes;
-    if (awaits_ && awaits_.exchange(false)) edge_.Post([this] { Weigh(); });
+    if (awaits_ && awaits_.exchange(false)) worker_.Post([this] { Weigh(); });
   }
 
  private:
@@ -53,7 +53,7 @@ class Window {
     if (std::exchange(held_, full) != full) intake_.hold(full);
   }
 
-  env::Executor& edge_;
+  env::Executor& worker_;
   const Intake intake_;
   std::uint64_t tasks_ = 0, sent_ = 0;
   std::uint64_t limit_ = kUnderWayBytesMax;  // as of the last look

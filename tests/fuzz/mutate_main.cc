@@ -19,7 +19,7 @@ namespace {
 using namespace std::string_view_literals;
 
 // Ends of ranges, as fixed numbers, as varints and as text.
-constexpr std::string_view kEdges[] = {"\0"sv,
+constexpr std::string_view kBoundaryValues[] = {"\0"sv,
                                        "\x7f",
                                        "\x80",
                                        "\xff",
@@ -64,7 +64,7 @@ class Mutator {
       case 2:
         return {static_cast<char>(Below(256))};
       case 3:
-        return std::string(kEdges[Below(std::size(kEdges))]);
+        return std::string(kBoundaryValues[Below(std::size(kBoundaryValues))]);
       default:
         const std::string& other = Any();
         const std::size_t from = Below(other.size() + 1);

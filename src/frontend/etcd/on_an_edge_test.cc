@@ -22,10 +22,10 @@ struct Served {
     std::unique_ptr<net::CallHandler> handler;
   };
 
-  explicit Served(bool on_edge, edge::Intake intake = {})
-      : edge(group, home, here, std::move(intake)),
-        frontend(on_edge ? static_cast<coord::Backend&>(edge.backend) : group, on_edge ? here : home, random,
-                 on_edge ? edge.With({}) : Options()) {
+  explicit Served(bool on_worker, edge::Intake intake = {})
+      : worker(group, main_executor, here, std::move(intake)),
+        frontend(on_worker ? static_cast<coord::Backend&>(worker.backend) : group, on_worker ? here : main_executor, random,
+                 on_worker ? worker.With({}) : Options()) {
     group.machine().watches().SetWake([this] { group.ResumeWatches(); });
   }
   ~Served() {
@@ -58,14 +58,14 @@ struct Served {
     return clients.back();
   }
   void Settle() {
-    while (here.RunReady() || home.RunReady()) continue;
+    while (here.RunReady() || main_executor.RunReady()) continue;
   }
 
-  ManualExecutor home;
+  ManualExecutor main_executor;
   ManualExecutor here;
   CountingRandom random;
-  FakeBackend group{home};
-  OverAnEdge edge;
+  FakeBackend group{main_executor};
+  OverAnEdge worker;
   EtcdFrontend frontend;
   std::deque<Client> clients;
 };
@@ -75,7 +75,7 @@ class SeededClients {
  public:
   using Seen = std::map<std::string, std::vector<std::string>>;
 
-  SeededClients(bool on_edge, unsigned seed) : served_(on_edge), random_(seed) {
+  SeededClients(bool on_worker, unsigned seed) : served_(on_worker), random_(seed) {
     for (std::size_t i = 0; i < kStreams; ++i) served_.Open("Watch/Watch");
   }
 
@@ -143,7 +143,7 @@ class SeededClients {
     } else {
       SetFull(stream, Below(2) == 0);
     }
-    for (int turns = Below(8); turns > 0; --turns) (Below(2) == 0 ? served_.here : served_.home).RunOne();
+    for (int turns = Below(8); turns > 0; --turns) (Below(2) == 0 ? served_.here : served_.main_executor).RunOne();
   }
   static void NoteStream(const std::string& name, const FakeCall& call, Seen* seen) {
     Revision progress = 0;  // whether it is told depends on the moment; what it says must be true
@@ -177,7 +177,7 @@ TEST(OnAnEdgeTest, NoAnswerComesBeforeItsEvent) {
   Served served(true);
   const FakeCall& stream = served.Watch("k").call;
   std::size_t sent_by_then = 0;
-  served.edge.backend.Propose({}, {{}, coord::PutRequest{"k", {}}},
+  served.worker.backend.Propose({}, {{}, coord::PutRequest{"k", {}}},
                               [&](const auto&) { sent_by_then = stream.sent.size(); });
   served.Settle();
   EXPECT_EQ(sent_by_then, 2u);
@@ -207,7 +207,7 @@ TEST(OnAnEdgeTest, EventsForAnEdgeThatStandsStillStayAtHome) {
   const FakeCall& stream = served.Watch("k").call;
   for (int i = 0; i < 5; ++i) {
     served.group.Propose({}, {{}, coord::PutRequest{"k", Bytes(std::string(1 << 20, 'v'))}}, [](const auto&) {});
-    served.home.RunReady();
+    served.main_executor.RunReady();
   }
   served.here.RunReady();
   EXPECT_EQ(stream.sent.size(), 2u);
@@ -222,10 +222,10 @@ TEST(OnAnEdgeTest, AnEdgeLagsUntilItHasReachedItsWatches) {
   for (int i = 0; i < 100; ++i) served.Watch("k");
   served.Put("k", 1);
   served.here.RunReady();
-  served.home.RunReady();
-  EXPECT_TRUE(served.edge.backend.LagsWithEvents());
+  served.main_executor.RunReady();
+  EXPECT_TRUE(served.worker.backend.LagsWithEvents());
   served.Settle();
-  EXPECT_FALSE(served.edge.backend.LagsWithEvents());
+  EXPECT_FALSE(served.worker.backend.LagsWithEvents());
   for (std::size_t i = 0; i < 100; ++i) EXPECT_EQ(served.clients[i].call.sent.size(), 2u);
 }
 
@@ -234,12 +234,12 @@ TEST(OnAnEdgeTest, WhatHomeHasNotTakenStopsTheReadingAndWhatItHasNotAnsweredDoes
   Served served(true, {.hold = [&held](bool hold) { held = hold; }});
   served.group.HoldAnswers();
   int answers = 0;
-  for (int i = 0; i < 100'000; ++i) served.edge.backend.ReadBarrier({}, [&answers](const Status&) { ++answers; });
+  for (int i = 0; i < 100'000; ++i) served.worker.backend.ReadBarrier({}, [&answers](const Status&) { ++answers; });
   served.here.RunReady();
   EXPECT_TRUE(held);
   served.Settle();
   EXPECT_FALSE(held);
-  served.edge.backend.Read({}, coord::StatusQuery(), [&answers](const auto&) { ++answers; });
+  served.worker.backend.Read({}, coord::StatusQuery(), [&answers](const auto&) { ++answers; });
   served.Settle();
   EXPECT_EQ(answers, 1);
 }

@@ -36,16 +36,16 @@ class KerberosService {
                                                    &credentials_, nullptr, nullptr);
     Status status = major == Gss::kComplete ? Status::Ok() : gss_.Failure(major, minor);
     gss_.release_name(&minor, &name);
-    at_home_ = gss_.TakeName(WholeName("x")).erase(0, 1);
+    default_realm_suffix_ = gss_.TakeName(WholeName("x")).erase(0, 1);
     return status;
   }
 
   // A name with an escaped '/' or '@' stays whole too.
   std::string UserOf(const std::string& principal) const {
     const bool plain = principal.find('\\') == std::string::npos && std::ranges::count(principal, '/') <= 1;
-    if (!plain || at_home_.empty() || !principal.ends_with(at_home_)) return principal;
+    if (!plain || default_realm_suffix_.empty() || !principal.ends_with(default_realm_suffix_)) return principal;
     const std::string user = principal.substr(0, principal.find_first_of(options_.remove_host ? "/@" : "@"));
-    return options_.remove_realm ? user : user + at_home_;
+    return options_.remove_realm ? user : user + default_realm_suffix_;
   }
 
   const Gss& gss() const { return gss_; }
@@ -66,7 +66,7 @@ class KerberosService {
   const Gss gss_;
   const KerberosOptions options_;
   Gss::Handle credentials_ = nullptr;
-  std::string at_home_;  // "@" and the default realm; empty without one
+  std::string default_realm_suffix_;  // "@" and the default realm; empty without one
 };
 
 class KerberosExchange final : public SaslExchange {

@@ -454,9 +454,9 @@ Status SetFeatureLevel(const ServeFlags& flags, ServeConfig* config) {
 
 Status SetReactors(const ServeFlags& flags, ServeConfig* config) {
   constexpr int kReactorsMax = 64;
-  const Result<int> kept = ParseNumber("home-connections", flags.home_connections, 0, INT32_MAX);
+  const Result<int> kept = ParseNumber("home-connections", flags.main_thread_connections, 0, INT32_MAX);
   if (!kept.ok()) return kept.status();
-  config->home_connections = static_cast<std::size_t>(*kept);
+  config->main_thread_connections = static_cast<std::size_t>(*kept);
   if (flags.reactors.empty()) return Status::Ok();
   const Result<int> reactors = ParseNumber("reactors", flags.reactors, 0, kReactorsMax);
   if (!reactors.ok()) return reactors.status();

@@ -103,7 +103,7 @@ struct ServeFlags {  // as typed; empty = not given
   std::string max_txn_ops = "128";
   std::string max_concurrent_streams = "4096";
   std::string reactors;
-  std::string home_connections = "1";
+  std::string main_thread_connections = "1";
   std::string watch_progress_interval = "10m";
   std::string cert_file;
   std::string key_file;
@@ -199,7 +199,7 @@ struct ServeConfig {
   std::size_t max_txn_operations = 0;
   std::uint32_t max_streams = 0;        // that a client may have open on one connection
   std::optional<std::size_t> reactors;  // beside home; nothing: as suits the machine
-  std::size_t home_connections = 1;
+  std::size_t main_thread_connections = 1;
   std::uint64_t watch_progress_interval_ns = 0;
   std::uint64_t snapshot_rate_bytes = 0;  // a second, of snapshots sent to other members; 0 = no limit
   std::uint64_t log_retention_ns = 0;     // how long released segments of the log are kept; 0 = not at all

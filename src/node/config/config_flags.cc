@@ -163,7 +163,7 @@ const std::vector<FlagSpec>& LimitFlags() {
       {"reactors", &Flags::reactors, Kind::kNumber, Group::kLimits, "NUMBER", "", "threads",
        "threads for clients' connections and busy spaces beside the home thread, 0 to 64; without it none on two "
        "cores, else one less than the cores, at most 6"},
-      {"home-connections", &Flags::home_connections, Kind::kNumber, Group::kLimits, "NUMBER", "1", "connections",
+      {"home-connections", &Flags::main_thread_connections, Kind::kNumber, Group::kLimits, "NUMBER", "1", "connections",
        "how many connections the home thread serves itself when there are --reactors: they are answered "
        "sooner"},
       {"snapshot-rate", &Flags::snapshot_rate, Kind::kSize, Group::kLimits, "SIZE", "0", "bytes a second",

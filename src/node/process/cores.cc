@@ -10,7 +10,7 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::size_t kReactorsThatHomeFeeds = 6;  // more would wait for it, unless clients mostly shake hands
+constexpr std::size_t kDefaultWorkersMax = 6;  // more would wait for it, unless clients mostly shake hands
 
 std::optional<std::size_t> QuotaIn(const std::string& folder) {
   std::int64_t quota = 0;  // none is "max" or -1
@@ -54,7 +54,7 @@ std::size_t UsableCores() {
 
 // Two cores are taken by home, and by the threads of log and keyspace.
 std::size_t ReactorsFor(std::size_t cores) {
-  return cores <= 2 ? 0 : std::min(cores - 1, kReactorsThatHomeFeeds);
+  return cores <= 2 ? 0 : std::min(cores - 1, kDefaultWorkersMax);
 }
 
 }  // namespace quorate::server

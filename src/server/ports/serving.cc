@@ -39,7 +39,7 @@ Status Serving::ReadFiles() {
 Status Serving::Bind() {
   net::ServerLimits limits = LimitsFor(config_.max_request_bytes);
   limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
-  limits.connections_kept = config_.home_connections;
+  limits.connections_kept = config_.main_thread_connections;
   limits.max_streams_per_connection = config_.max_streams;
   limits.http_filter = EtcdPortFilter(config_);
   Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
@@ -79,8 +79,8 @@ Status Serving::StartDrivers() {
 void Serving::Announce() const {
   if (quarantined()) return;
   LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
-  if (edges_ > 0) {
-    LogInfo("reactors for clients beside the home thread: " + std::to_string(edges_) +
+  if (workers_ > 0) {
+    LogInfo("reactors for clients beside the home thread: " + std::to_string(workers_) +
             "; usable cores: " + std::to_string(UsableCores()));
   }
   if (descriptors_.client_connections < net::ServerLimits{}.max_connections) {
@@ -156,8 +156,8 @@ void Serving::OpenFronts() {
   fronts_.admin.Become(nullptr, *admin_, count);
   probes_.emplace(*frontend_);
   fronts_.probes.Become(nullptr, *probes_, count);
-  reactors_->Start(edges_, fronts_.etcd, entrances_->lobby(), frontend_options);
-  member_->spaces.backends().LendTo(reactors_->OfEdges());
+  reactors_->Start(workers_, fronts_.etcd, entrances_->lobby(), frontend_options);
+  member_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
   quarantined() ? etcd_->Close() : etcd_->Accept();
 }
 

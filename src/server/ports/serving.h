@@ -48,9 +48,9 @@ class Serving {
     std::function<bool()> out_of_room;
   };
 
-  Serving(const ServeConfig& config, std::size_t edges, const DescriptorPlan& descriptors, env::AsioExecutor& executor,
+  Serving(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors, env::AsioExecutor& executor,
           net::Reactor& reactor)
-      : config_(config), edges_(edges), descriptors_(descriptors), executor_(executor), reactor_(reactor) {}
+      : config_(config), workers_(workers), descriptors_(descriptors), executor_(executor), reactor_(reactor) {}
 
   Status ReadFiles();  // that its flags name
   Status Bind();       // probes are answered from here on, with what Say has said
@@ -84,7 +84,7 @@ class Serving {
   coord::Machine& machine() const { return member_->host.machine(); }
 
   const ServeConfig& config_;
-  const std::size_t edges_;
+  const std::size_t workers_;
   const DescriptorPlan descriptors_;
   env::AsioExecutor& executor_;
   net::Reactor& reactor_;

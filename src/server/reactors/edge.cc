@@ -9,28 +9,28 @@
 namespace quorate::server {
 namespace {
 
-frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, edge::Shortcuts& shortcuts) {
+frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, edge::FastPath& shortcuts) {
   options.shortcuts = &shortcuts;
   return options;
 }
 
 }  // namespace
 
-Edge::Edge(std::size_t number, edge::Home& home, net::Listener& port, net::HttpService& at_home, spaces::Lobby& lobby,
+WorkerThread::WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::Lobby& lobby,
            const frontend::etcd::Options& options)
-    : at_home_(at_home),
+    : main_http_(main_http),
       // The frontend outlives the listener, and cancels its own watches when it ends.
-      backend_(home, executor_,
+      backend_(hub, executor_,
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
                 [this](bool held) { reactor_.HoldReading(held); }}),
       frontend_(backend_, executor_, random_, WithShortcuts(options, backend_)),
-      doors_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, lobby, &backend_.crossing(),
+      doors_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, lobby, &backend_.bridge(),
              number),
       listener_(reactor_, port.limits(), &doors_, this) {
   port.ShareWith(listener_);
 }
 
-std::thread::native_handle_type Edge::Start(const std::string& name) {
+std::thread::native_handle_type WorkerThread::Start(const std::string& name) {
   thread_ = std::thread([this, name] {
     ::pthread_setname_np(::pthread_self(), name.c_str());
     TakeOwnArena(executor_);
@@ -39,34 +39,34 @@ std::thread::native_handle_type Edge::Start(const std::string& name) {
   return thread_.native_handle();
 }
 
-void Edge::Stop() {
-  backend_.crossing().ToEdge([this] {
+void WorkerThread::Stop() {
+  backend_.bridge().PostToWorker([this] {
     executor_.Post([this] {  // behind the flush that the last answers have asked for
       listener_.Close();
       serving_ = false;
       executor_.Stop();
     });
   });
-  backend_.crossing().to_edge().Send();
+  backend_.bridge().to_worker().Send();
   thread_.join();
 }
 
-void Edge::Count(std::function<void(const net::ServerMetrics&)> done) {
-  backend_.crossing().ToEdge([this, done = std::move(done)]() mutable {
-    backend_.crossing().ToHome([done = std::move(done), metrics = listener_.metrics()] { done(metrics); });
+void WorkerThread::Count(std::function<void(const net::ServerMetrics&)> done) {
+  backend_.bridge().PostToWorker([this, done = std::move(done)]() mutable {
+    backend_.bridge().PostToMain([done = std::move(done), metrics = listener_.metrics()] { done(metrics); });
   });
 }
 
-void Edge::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+void WorkerThread::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
   pages_.Begin({request.method, request.target, {}}, std::move(done),
-               [this](auto& trip) { at_home_.Handle(trip.question, trip.Answerer()); });
+               [this](auto& call) { main_http_.Handle(call.question, call.Answerer()); });
 }
 
-std::unique_ptr<net::HttpHandler> Edge::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
+std::unique_ptr<net::HttpHandler> WorkerThread::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
   return doors_.OpenHttp(request, exchange);
 }
 
-std::optional<net::HttpHeaders> Edge::AcceptWebSocket(const net::HttpRequest& request) {
+std::optional<net::HttpHeaders> WorkerThread::AcceptWebSocket(const net::HttpRequest& request) {
   return frontend_.AcceptWebSocket(request);
 }
 

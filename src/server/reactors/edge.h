@@ -21,10 +21,10 @@
 
 namespace quorate::server {
 
-class Edge final : private net::HttpService {
+class WorkerThread final : private net::HttpService {
  public:
   // `port` accepts for it, and `at_home` is what that answers with. `number` is 1 for the first that is made for it.
-  Edge(std::size_t number, edge::Home& home, net::Listener& port, net::HttpService& at_home, spaces::Lobby& lobby,
+  WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::Lobby& lobby,
        const frontend::etcd::Options& options);
 
   std::thread::native_handle_type Start(const std::string& name);
@@ -40,13 +40,13 @@ class Edge final : private net::HttpService {
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
   std::optional<net::HttpHeaders> AcceptWebSocket(const net::HttpRequest& request) override;
 
-  net::HttpService& at_home_;
+  net::HttpService& main_http_;
   env::AsioExecutor executor_;
   env::OsRandom random_;
   net::Reactor reactor_{executor_.context(), net::Reactor::SystemCalls::kShared};
   bool serving_ = true;
-  edge::EdgeBackend backend_;
-  edge::Trips<net::HttpRequest, net::HttpResponse> pages_{backend_.crossing()};
+  edge::WorkerBackend backend_;
+  edge::PendingCalls<net::HttpRequest, net::HttpResponse> pages_{backend_.bridge()};
   frontend::etcd::EtcdFrontend frontend_;
   spaces::Doors doors_;
   net::Listener listener_;

@@ -26,7 +26,7 @@ std::uint64_t CpuNs(clockid_t clock) {
 }  // namespace
 
 Reactors::Reactors(coord::Backend& group, env::Executor& executor, net::Listener* port)
-    : executor_(executor), home_(group, executor), port_(port), looked_ns_(net::Reactor::NowNs()) {
+    : executor_(executor), hub_(group, executor), port_(port), looked_ns_(net::Reactor::NowNs()) {
   AddThread("home", ::pthread_self());
 }
 
@@ -41,14 +41,14 @@ void Reactors::AddThread(std::string name, pthread_t thread) {
 }
 
 // Listeners of one port know each other: all are there before the first runs, and until the last has ended.
-void Reactors::Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby& lobby,
+void Reactors::Start(std::size_t workers, net::HttpService& main_http, spaces::Lobby& lobby,
                      const frontend::etcd::Options& options) {
   if (port_ == nullptr) return;
-  while (edges_.size() < edges)
-    edges_.push_back(std::make_unique<Edge>(edges_.size() + 1, home_, *port_, at_home, lobby, options));
-  for (const auto& edge : edges_) {
+  while (workers_.size() < workers)
+    workers_.push_back(std::make_unique<WorkerThread>(workers_.size() + 1, hub_, *port_, main_http, lobby, options));
+  for (const auto& worker : workers_) {
     const std::string name = std::string("edge-").append(std::to_string(threads_.size()));
-    AddThread(name, edge->Start(name));
+    AddThread(name, worker->Start(name));
   }
 }
 
@@ -56,7 +56,7 @@ void Reactors::MonitorStalls(std::uint64_t interval_ns, std::function<void()> on
   std::vector<StallMonitor::Loop> loops;
   loops.reserve(threads_.size());
   for (std::size_t i = 0; i < threads_.size(); ++i) {
-    loops.push_back({i == 0 ? &executor_ : &edges_[i - 1]->executor(), std::bind_front(CpuNs, threads_[i].clock)});
+    loops.push_back({i == 0 ? &executor_ : &workers_[i - 1]->executor(), std::bind_front(CpuNs, threads_[i].clock)});
   }
   stalls_ = std::make_unique<StallMonitor>(loops, interval_ns, std::move(on_stall));
   stalls_->Start();
@@ -66,20 +66,20 @@ std::uint64_t Reactors::stalled_ns() const {
   return stalls_ == nullptr ? 0 : stalls_->stalled_ns();
 }
 
-std::vector<env::Executor*> Reactors::OfEdges() const {
-  std::vector<env::Executor*> executors(edges_.size());
-  std::ranges::transform(edges_, executors.begin(), [](const auto& edge) { return &edge->executor(); });
+std::vector<env::Executor*> Reactors::WorkerExecutors() const {
+  std::vector<env::Executor*> executors(workers_.size());
+  std::ranges::transform(workers_, executors.begin(), [](const auto& worker) { return &worker->executor(); });
   return executors;
 }
 
 void Reactors::Stop() {
   stalls_.reset();
-  for (const auto& edge : edges_) edge->Stop();
-  edges_.clear();
+  for (const auto& worker : workers_) worker->Stop();
+  workers_.clear();
 }
 
 bool Reactors::LagWithEvents() {
-  return std::ranges::any_of(edges_, [](const auto& edge) { return edge->LagsWithEvents(); });
+  return std::ranges::any_of(workers_, [](const auto& worker) { return worker->LagsWithEvents(); });
 }
 
 void Reactors::Look(std::uint64_t now_ns) {
@@ -107,10 +107,10 @@ void Reactors::SayWhenBusy() {
 
 void Reactors::Count(std::function<void()> done) {
   if (port_ != nullptr) threads_.front().counted = port_->metrics();
-  if (edges_.empty()) return done();
-  const auto round = std::make_shared<std::pair<std::size_t, std::function<void()>>>(edges_.size(), std::move(done));
-  for (std::size_t i = 0; i < edges_.size(); ++i) {
-    edges_[i]->Count([this, i, round](const net::ServerMetrics& metrics) {
+  if (workers_.empty()) return done();
+  const auto round = std::make_shared<std::pair<std::size_t, std::function<void()>>>(workers_.size(), std::move(done));
+  for (std::size_t i = 0; i < workers_.size(); ++i) {
+    workers_[i]->Count([this, i, round](const net::ServerMetrics& metrics) {
       threads_[i + 1].counted = metrics;
       auto& [missing, then] = *round;
       if (--missing == 0) std::exchange(then, nullptr)();

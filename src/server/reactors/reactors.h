@@ -19,7 +19,7 @@
 
 namespace quorate::server {
 
-class Edge;
+class WorkerThread;
 class StallMonitor;
 namespace spaces {
 class Lobby;
@@ -32,16 +32,16 @@ class Reactors final : public ThreadCounters {
   ~Reactors() override;
 
   // Before the port accepts. `at_home` is what it answers with.
-  void Start(std::size_t edges, net::HttpService& at_home, spaces::Lobby& lobby,
+  void Start(std::size_t workers, net::HttpService& main_http, spaces::Lobby& lobby,
              const frontend::etcd::Options& options);
   // Calls `on_stall` on another thread in each interval in which a reactor is stalled. REQUIRES that Start was called.
   void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);
   std::uint64_t stalled_ns() const override;
-  std::vector<env::Executor*> OfEdges() const;
+  std::vector<env::Executor*> WorkerExecutors() const;
   void Stop();  // while the group is there, and no space is lent
   // The group may have changed (worker/home.h).
   void Publish() {
-    if (!edges_.empty()) home_.Publish();
+    if (!workers_.empty()) hub_.Publish();
   }
   bool LagWithEvents();             // any edge (worker/watch_feed.h)
   void Look(std::uint64_t now_ns);  // several times a second
@@ -56,9 +56,9 @@ class Reactors final : public ThreadCounters {
   void SayWhenBusy();
 
   env::Executor& executor_;
-  edge::Home home_;
+  edge::MainThreadHub hub_;
   net::Listener* const port_;
-  std::vector<std::unique_ptr<Edge>> edges_;
+  std::vector<std::unique_ptr<WorkerThread>> workers_;
   std::vector<Thread> threads_;  // home, then the edges
   std::uint64_t looked_ns_ = 0;
   std::uint64_t busy_seconds_ = 0;  // in a row, in which one was at its limit

@@ -35,7 +35,7 @@ struct PageHandler final : net::HttpHandler {
 
 }  // namespace
 
-Doors::Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::Crossing* crossing,
+Doors::Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::ThreadBridge* crossing,
              std::size_t reactor)
     : plain_(plain),
       wiring_(std::move(wiring)),
@@ -109,7 +109,7 @@ Result<Room*> Doors::RoomOf(const std::string& name) {
   if (name == coord::kDefaultSpace) {
     entered({nullptr});
   } else if (entries_) {
-    entries_->Begin(std::string(name), entered, [this](auto& trip) { lobby_.Enter(trip.question, trip.Answerer()); });
+    entries_->Begin(std::string(name), entered, [this](auto& call) { lobby_.Enter(call.question, call.Answerer()); });
   } else {
     lobby_.Enter(name, entered);  // which refuses only behind a barrier
   }

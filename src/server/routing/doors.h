@@ -26,7 +26,7 @@ class Doors final : public net::GrpcService, public net::HttpService {
  public:
   // `plain` is default's frontend, and `wiring` what that was made of. At home there is no `crossing`, and
   // `reactor` is 0.
-  Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::Crossing* crossing,
+  Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::ThreadBridge* crossing,
         std::size_t reactor);
   ~Doors() override;
 
@@ -57,7 +57,7 @@ class Doors final : public net::GrpcService, public net::HttpService {
   Lobby& lobby_;
   edge::Window* const window_;
   const std::size_t reactor_;
-  std::optional<edge::Trips<std::string, Lobby::Entered>> entries_;
+  std::optional<edge::PendingCalls<std::string, Lobby::Entered>> entries_;
   frontend::etcd::Passwords passwords_;  // whose thread all rooms use
   frontend::etcd::Gateway gateway_;      // of all rooms: its calls come back to Open
   Rooms rooms_;

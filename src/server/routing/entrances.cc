@@ -50,19 +50,19 @@ class WiredEntrances final : public Entrances, private fleet::ReplicaSetObserver
     out.Gauge("quorate_spaces_watches", "Watches and waits for locks of these clients.",
               held.at("watches and waits in spaces"));
     out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Troubles().size());
-    AddLending(&out);
+    AddOffloadMetrics(&out);
     return out.Take();
   }
 
  private:
-  void AddLending(Exposition* out) const {
-    const fleet::LendingCounts lending = parts_.backends.lending();
-    if (lending.on_reactors.empty()) return;
-    out->Counter("quorate_spaces_loans_total", "Times that a space was lent to a reactor.", lending.loans);
+  void AddOffloadMetrics(Exposition* out) const {
+    const fleet::OffloadCounts counts = parts_.backends.offload_counts();
+    if (counts.on_reactors.empty()) return;
+    out->Counter("quorate_spaces_loans_total", "Times that a space was lent to a reactor.", counts.offloads);
     out->Head("quorate_spaces_lent", "Busy spaces that run on this reactor, and not on the home thread.", "gauge");
-    for (std::size_t i = 0; i < lending.on_reactors.size(); ++i) {
+    for (std::size_t i = 0; i < counts.on_reactors.size(); ++i) {
       out->Sample("quorate_spaces_lent", "reactor=\"edge-" + std::to_string(i + 1) + "\"",
-                  static_cast<double>(lending.on_reactors[i]));
+                  static_cast<double>(counts.on_reactors[i]));
     }
   }
 

@@ -32,7 +32,7 @@ class Residents {
 
  private:
   struct Resident {
-    std::shared_ptr<const void> at_home;  // the copy is not lent
+    std::shared_ptr<const void> main_thread_pin;  // the copy is not lent
     std::shared_ptr<coord::Backend> backend;
     std::unique_ptr<zookeeper::Port> zookeeper = nullptr;
     std::unique_ptr<consul::Port> consul = nullptr;

@@ -116,10 +116,10 @@ void Room::Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> le
   if (lease_ != nullptr) {
     like.options.space = lease_->group;
     like.options.node = &like.backend;
-    like.options.shortcuts = &lease_->way.shortcuts;
+    like.options.shortcuts = &lease_->way.fast_path;
   }
-  if (lease_ != nullptr && lease_->way.home != nullptr) {
-    across_ = std::make_shared<edge::EdgeBackend>(*lease_->way.home, lease_->way.shortcuts, like.executor, window_);
+  if (lease_ != nullptr && lease_->way.hub != nullptr) {
+    across_ = std::make_shared<edge::WorkerBackend>(*lease_->way.hub, lease_->way.fast_path, like.executor, window_);
     backend = across_.get();
     like.options.shortcuts = across_.get();
   }
@@ -151,9 +151,9 @@ std::unique_ptr<net::CallHandler> Room::Open(std::string_view path, net::ServerC
 // A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
 void Room::DrawToSpace(net::ServerCall& call) {
   constexpr std::uint64_t kTellEvery = 16;
-  edge::Home& home = *lease_->way.home;
-  call.Prefer(home.reactor);
-  if (calls_++ % kTellEvery == 0) home.asked_from = reactor_;
+  edge::MainThreadHub& hub = *lease_->way.hub;
+  call.Prefer(hub.reactor);
+  if (calls_++ % kTellEvery == 0) hub.asked_from = reactor_;
 }
 
 void Room::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
@@ -174,7 +174,7 @@ bool Room::Dismantle() {
   frontend_.reset();
   if (across_ == nullptr) return true;
   if (!across_->idle()) return false;
-  edge::EdgeBackend::Retire(std::move(across_), std::move(lease_));
+  edge::WorkerBackend::Retire(std::move(across_), std::move(lease_));
   return true;
 }
 

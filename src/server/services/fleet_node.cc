@@ -21,8 +21,8 @@ fleet::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::
 #if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
   // A sanitized server would never reach the load at which it offloads spaces, so that code would go unchecked.
   constexpr std::uint64_t kSanitizerSlowdown = 10;
-  options.lending.node_load /= kSanitizerSlowdown;
-  options.lending.space_load /= kSanitizerSlowdown / 2;
+  options.offload.node_load /= kSanitizerSlowdown;
+  options.offload.space_load /= kSanitizerSlowdown / 2;
 #endif
   options.open_etcd_file = std::move(open_etcd_file);
   options.keep_last = [node](fleet::Replica& replica, fleet::Done done) { node->backups().KeepLast(replica, std::move(done)); };

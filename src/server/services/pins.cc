@@ -15,7 +15,7 @@ Status NotPinned() {
 
 }  // namespace
 
-std::shared_ptr<const void> Pins::KeepAtHome(GroupId group) const {
+std::shared_ptr<const void> Pins::PinToMainThread(GroupId group) const {
   const fleet::Replica* replica = manager_.replicas().Find(group);
   return replica == nullptr ? nullptr : replica->strand().Keep();
 }
@@ -27,7 +27,7 @@ host::GroupHost* Pins::HostOf(GroupId group) const {
 }
 
 void Pins::Pin(const v1::BackupPart& part, fleet::Done done) {
-  auto pin = [this, part, done = std::move(done), at_home = KeepAtHome(GroupId(part.space_id())),
+  auto pin = [this, part, done = std::move(done), main_thread_pin = PinToMainThread(GroupId(part.space_id())),
               alive = std::weak_ptr(alive_)](const Status& passed) {
     if (alive.expired()) return;
     const Status pinned = passed.ok() ? PinNow(part) : passed;
@@ -41,7 +41,7 @@ void Pins::Pin(const v1::BackupPart& part, fleet::Done done) {
 
 Status Pins::PinNow(const v1::BackupPart& part) {
   const GroupId group(part.space_id());
-  std::shared_ptr<const void> at_home = KeepAtHome(group);
+  std::shared_ptr<const void> main_thread_pin = PinToMainThread(group);
   host::GroupHost* host = HostOf(group);
   const coord::Space* row = manager_.site().table().Find(group);
   const bool named = row != nullptr ? row->name == part.name() : group == coord::kSystemGroup;
@@ -54,7 +54,7 @@ Status Pins::PinNow(const v1::BackupPart& part) {
       PartStream::Open(*host, {row != nullptr ? std::optional(*row) : std::nullopt, part.parts_behind()},
                        part.with_log() && row != nullptr ? &manager_.site().node.log : nullptr);
   if (!stream.ok()) return stream.status();
-  backups_[part.pin()].parts[group] = {std::move(at_home), *std::move(stream)};
+  backups_[part.pin()].parts[group] = {std::move(main_thread_pin), *std::move(stream)};
   Keep(part.pin());
   return Status::Ok();
 }

@@ -30,7 +30,7 @@ class Pins final : private fleet::ReplicaSetObserver {
 
  private:
   struct Held {
-    std::shared_ptr<const void> at_home;
+    std::shared_ptr<const void> main_thread_pin;
     std::unique_ptr<PartStream> stream;
     std::uint64_t offset = 0;
     PartStream::Given reader = nullptr;
@@ -41,7 +41,7 @@ class Pins final : private fleet::ReplicaSetObserver {
   };
 
   void OnReplicaStopping(fleet::Replica& replica) override;
-  std::shared_ptr<const void> KeepAtHome(GroupId group) const;
+  std::shared_ptr<const void> PinToMainThread(GroupId group) const;
   host::GroupHost* HostOf(GroupId group) const;
   Status PinNow(const v1::BackupPart& part);
 

@@ -18,7 +18,7 @@ SpaceRuntime::SpaceRuntime(const Parts& parts, const host::HostOptions& like, co
   manager_.replicas().Observe(this);
   std::vector<env::Executor*> reactors(parts.reactors);
   for (env::Executor*& reactor : reactors) reactor = &reactors_.emplace_back(parts.node.executor, parts.random.Next());
-  backends_.LendTo(std::move(reactors));
+  backends_.SetWorkers(std::move(reactors));
 }
 
 fleet::SpaceManagerOptions SpaceRuntime::Options(const host::HostOptions& like, const StorageOptions& storage) {
@@ -30,7 +30,7 @@ fleet::SpaceManagerOptions SpaceRuntime::Options(const host::HostOptions& like, 
   options.backlog_bytes = kBatchesOfBacklog * storage.machine.buffer.batch_bytes;
   options.cache_bytes = storage.machine.memory_bytes;
   options.has_reactors = parts_.reactors != 0;
-  options.lending = {.node_load = 0, .space_load = 4, .share_percent = 100, .rest_ticks = 1};  // clients are few here
+  options.offload = {.node_load = 0, .space_load = 4, .share_percent = 100, .rest_ticks = 1};  // clients are few here
   options.observe = [this](const fleet::ReplicaSpec& spec, coord::Machine& machine) {
     Monitor& monitor = parts_.monitor.spaces().Of(spec.group);
     const store::MemoryStorage& rows = parts_.storages[spec.group];
@@ -72,8 +72,8 @@ coord::Backend& SpaceRuntime::backend(GroupId space) {
   if (asked.space == nullptr) {
     const fleet::Backends::Way way = backends_.Reach(space);
     asked.space = way.backend;
-    if (way.home != nullptr)
-      asked.across = std::make_unique<edge::EdgeBackend>(*way.home, way.shortcuts, parts_.node.executor, nullptr);
+    if (way.hub != nullptr)
+      asked.across = std::make_unique<edge::WorkerBackend>(*way.hub, way.fast_path, parts_.node.executor, nullptr);
   }
   return asked.across != nullptr ? *asked.across : *asked.space;
 }

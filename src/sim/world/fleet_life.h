@@ -30,7 +30,7 @@ class SpaceRuntime final : private fleet::ReplicaSetObserver {
   // `like`: what group 1 was started with.
   SpaceRuntime(const Parts& parts, const host::HostOptions& like, const StorageOptions& storage,
             store::MemoryEngineHooks hooks);
-  ~SpaceRuntime() override { backends_.LendTo({}); }
+  ~SpaceRuntime() override { backends_.SetWorkers({}); }
 
   // `whole`: nothing on the member's disks was damaged.
   Status Open(bool whole);

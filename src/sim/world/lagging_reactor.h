@@ -17,24 +17,24 @@ namespace quorate::sim {
 
 class LaggingReactor final : public env::Executor {
  public:
-  LaggingReactor(env::Executor& home, std::uint64_t seed) : home_(home), random_(seed) {}
+  LaggingReactor(env::Executor& main_thread, std::uint64_t seed) : main_thread_(main_thread), random_(seed) {}
 
   void Post(std::function<void()> task) override {
     posted_.push_back(std::move(task));
     if (posted_.size() > 1) return;
     const std::uint64_t long_ns = random_.Chance(50) ? 400 * kMillisecond : 50 * kMillisecond;
     const std::uint64_t longest_ns = random_.Chance(20) ? long_ns : 200 * kMicrosecond;
-    home_.After(random_.Below(longest_ns), [this] {
+    main_thread_.After(random_.Below(longest_ns), [this] {
       for (const auto& due : std::exchange(posted_, {})) due();
     });
   }
   env::TimerId After(std::uint64_t delay_ns, std::function<void()> task) override {
-    return home_.After(delay_ns, std::move(task));
+    return main_thread_.After(delay_ns, std::move(task));
   }
-  void Cancel(env::TimerId timer) override { home_.Cancel(timer); }
+  void Cancel(env::TimerId timer) override { main_thread_.Cancel(timer); }
 
  private:
-  env::Executor& home_;
+  env::Executor& main_thread_;
   SeededRandom random_;
   std::vector<std::function<void()>> posted_;
 };

@@ -20,29 +20,29 @@ void Courier::ToDesk(ReplicaId node, std::string message) {
 
 void Courier::FromDesk(ReplicaId node, std::string message) {
   if (node != commons_.site.self) return Send(node, std::move(message));
-  strand_->executor().Post([this, node, bytes = Bytes(std::move(message)), alive = std::weak_ptr(crossing_)] {
+  strand_->executor().Post([this, node, bytes = Bytes(std::move(message)), alive = std::weak_ptr(in_flight_bytes_)] {
     if (!alive.expired()) receiver_(node, bytes);
   });
 }
 
 void Courier::Deliver(ReplicaId node, const Bytes& message) {
-  strand_->FromHome([this, node, link = LinkOf(node), message, alive = std::weak_ptr(crossing_)] {
+  strand_->RunOnStrand([this, node, link = LinkOf(node), message, alive = std::weak_ptr(in_flight_bytes_)] {
     if (!alive.expired() && LinkOf(node) == link) receiver_(node, message);
   });
 }
 
 void Courier::Send(ReplicaId node, std::string message) {
-  const bool crowded = (*crossing_ += message.size()) >= Lanes::kWindowBytes;
-  strand_->ToHome([&commons = commons_, &strand = *strand_, crossing = crossing_, group = group_, node,
+  const bool crowded = (*in_flight_bytes_ += message.size()) >= Lanes::kWindowBytes;
+  strand_->RunOnMain([&commons = commons_, &strand = *strand_, in_flight_bytes = in_flight_bytes_, group = group_, node,
                    link = LinkOf(node), crowded, message = std::move(message)]() mutable {
-    *crossing -= message.size();
+    *in_flight_bytes -= message.size();
     if (commons.site.router.LinkOf(node) == link) commons.lanes.Send(node, group, std::move(message));
-    if (strand.lent() && (crowded || commons.lanes.IsCrowded(node, group))) strand.Recall();
+    if (strand.offloaded() && (crowded || commons.lanes.IsCrowded(node, group))) strand.Reclaim();
   });
 }
 
 bool Courier::IsCrowded(ReplicaId node) const {
-  return *crossing_ >= Lanes::kWindowBytes || (!strand_->lent() && commons_.lanes.IsCrowded(node, group_));
+  return *in_flight_bytes_ >= Lanes::kWindowBytes || (!strand_->offloaded() && commons_.lanes.IsCrowded(node, group_));
 }
 
 }  // namespace quorate::fleet::remote

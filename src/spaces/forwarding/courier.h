@@ -32,7 +32,7 @@ class Courier {
   void FromDesk(ReplicaId node, std::string message);
   void Deliver(ReplicaId node, const Bytes& message);  // at home: what a lane has brought
 
-  bool HasRoom(ReplicaId node) const { return strand_->lent() || commons_.lanes.HasRoom(node, group_); }
+  bool HasRoom(ReplicaId node) const { return strand_->offloaded() || commons_.lanes.HasRoom(node, group_); }
   bool IsCrowded(ReplicaId node) const;  // more would only wait
 
  private:
@@ -43,7 +43,7 @@ class Courier {
   const std::shared_ptr<edge::Strand> strand_;
   const Receiver receiver_;
   // Bytes on their way to home. Tasks hold it weakly, and so know whether this is there.
-  const std::shared_ptr<std::atomic<std::uint64_t>> crossing_ = std::make_shared<std::atomic<std::uint64_t>>(0);
+  const std::shared_ptr<std::atomic<std::uint64_t>> in_flight_bytes_ = std::make_shared<std::atomic<std::uint64_t>>(0);
 };
 
 }  // namespace quorate::fleet::remote

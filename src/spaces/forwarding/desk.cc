@@ -120,7 +120,7 @@ void Desk::Tick() {
     if (late) proposal.call.Answer(coord::errors::TooManyRequests());
     return late;
   });
-  if (hungry_ && !courier_.strand().lent()) FeedSoon();  // spaces that are lent do not say when they have made room
+  if (hungry_ && !courier_.strand().offloaded()) FeedSoon();  // spaces that are lent do not say when they have made room
   if (!HasOthers()) return;
   OnDrained();  // a busy lane may have room without ever being empty
   const coord::ClusterView now = view();
@@ -278,8 +278,8 @@ bool Desk::ProposeNext() {
 
 void Desk::Hunger() {
   if (waiting_.empty() || std::exchange(hungry_, true)) return;
-  if (!courier_.strand().lent()) return commons_.hungry.push_back(self_);
-  courier_.strand().GoHome([self = self_] {
+  if (!courier_.strand().offloaded()) return commons_.hungry.push_back(self_);
+  courier_.strand().ReturnToMain([self = self_] {
     (*self)->commons_.hungry.push_back(self);
     (*self)->FeedSoon();
   });
@@ -305,7 +305,7 @@ bool Desk::TakeTurn(std::uint64_t bytes) {
 
 void Desk::EndTurn(std::uint64_t bytes) {
   proposed_.Give(bytes);
-  if (!courier_.strand().lent()) FeedSoon();
+  if (!courier_.strand().offloaded()) FeedSoon();
 }
 
 void Desk::FeedSoon() {

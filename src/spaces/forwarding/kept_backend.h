@@ -49,7 +49,7 @@ class KeptBackend final : public coord::Backend {
     if (kept_ != nullptr) space_->ResumeWatches();
   }
   coord::ClusterView cluster() const override {
-    strand_.Recall();
+    strand_.Reclaim();
     return space_->cluster();
   }
   void MoveLeader(const Context& context, ReplicaId to, std::function<void(Status)> done) override {

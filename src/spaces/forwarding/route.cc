@@ -60,7 +60,7 @@ ReplicaId Route::Best(const coord::Space* row) const {
 
 void Route::Look() {
   if (deleted_) return;
-  if (courier_.strand().lent()) return courier_.strand().GoHome();  // its tick looks there
+  if (courier_.strand().offloaded()) return courier_.strand().ReturnToMain();  // its tick looks there
   const coord::Space* row = commons_.site.table().Find(group_);
   table_knows_ = table_knows_ || row != nullptr;
   if (!table_knows_) AskWhetherDeleted();
@@ -119,7 +119,7 @@ void Route::OnRefused(ReplicaId node) {
 }
 
 void Route::Tick() {
-  if (courier_.strand().lent()) return;
+  if (courier_.strand().offloaded()) return;
   shunned_.erase(std::exchange(expected_, {}));
   if (!node_ && ticks_leaderless_ > 1) view_.leader = {};  // not while it only goes from one copy to the next
   if (++ticks_ % kPatienceTicks == 0 || (!node_ && !entering_)) shunned_.clear();

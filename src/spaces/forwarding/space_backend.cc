@@ -221,8 +221,8 @@ std::vector<coord::MemberInfo> SpaceBackend::Members() const {
 }
 
 void SpaceBackend::TellMembers(std::function<void(Result<coord::Answer>)> done) {
-  strand().ToHome([this, self = self_, done = std::move(done)]() mutable {
-    strand().FromHome([this, self, members = Members(), done = std::move(done)] {
+  strand().RunOnMain([this, self = self_, done = std::move(done)]() mutable {
+    strand().RunOnStrand([this, self, members = Members(), done = std::move(done)] {
       done(coord::Answer{cluster().revision, members});
     });
   });
@@ -248,9 +248,9 @@ std::shared_ptr<coord::Backend> SpaceBackend::Hold() {
   return {self_, this};
 }
 
-edge::Home& SpaceBackend::home() {
-  if (!home_) home_.emplace(*this, strand().executor());
-  return *home_;
+edge::MainThreadHub& SpaceBackend::hub() {
+  if (!hub_) hub_.emplace(*this, strand().executor());
+  return *hub_;
 }
 
 void SpaceBackend::OnMessage(ReplicaId node, const Bytes& message) {
@@ -286,8 +286,8 @@ void SpaceBackend::OnRoute() {
 }
 
 void SpaceBackend::Publish() {
-  if (home_) home_->Publish();
-  if (!strand().lent() && commons_.on_view) commons_.on_view(group_);
+  if (hub_) hub_->Publish();
+  if (!strand().offloaded() && commons_.on_view) commons_.on_view(group_);
 }
 
 void SpaceBackend::OnReplicaStopping() {

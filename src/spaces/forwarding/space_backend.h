@@ -18,7 +18,7 @@
 
 namespace quorate::fleet::remote {
 
-class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
+class SpaceBackend final : public coord::Backend, public edge::FastPath {
  public:
   SpaceBackend(Commons& commons, GroupId group) : commons_(commons), group_(group) {}
   ~SpaceBackend() override { *self_ = nullptr; }
@@ -52,7 +52,7 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
   std::shared_ptr<coord::Backend> Hold();
   edge::Strand& strand() const { return courier_.strand(); }
   Courier& courier() { return courier_; }
-  edge::Home& home();  // it has one when it is lent
+  edge::MainThreadHub& hub();  // it has one when it is lent
 
   void OnMessage(ReplicaId node, const Bytes& message);
   void OnSilent(ReplicaId node);
@@ -89,7 +89,7 @@ class SpaceBackend final : public coord::Backend, public edge::Shortcuts {
   Calls calls_{courier_, route_, asked_, watching_};
   Watches watches_{commons_, route_, calls_, watching_};
   std::map<std::pair<coord::TicketId, std::uint64_t>, std::uint64_t> waits_;  // their calls, by ticket and listener
-  std::optional<edge::Home> home_;
+  std::optional<edge::MainThreadHub> hub_;
   Revision marked_ = 0, marked_compaction_ = 0;
   std::uint64_t ticks_ = 0, used_at_ = 0;
   const std::shared_ptr<SpaceBackend*> self_ = std::make_shared<SpaceBackend*>(this);  // held by all who use it

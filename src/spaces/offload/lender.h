@@ -17,46 +17,46 @@
 
 namespace quorate::fleet::remote {
 
-class Lender {
+class SpaceScheduler {
  public:
-  Lender(Commons& commons, std::function<SpaceBackend&(GroupId)> open) : commons_(commons), open_(std::move(open)) {}
+  SpaceScheduler(Commons& commons, std::function<SpaceBackend&(GroupId)> open) : commons_(commons), open_(std::move(open)) {}
 
   void UseReactors(std::vector<env::Executor*> reactors);  // in the place of the former ones
   bool lends() const { return !reactors_.empty(); }
   void Notice(Replica& replica);  // it may be busy
   void Tick();
-  void RecallAll();
-  bool idle() const { return loans_.empty(); }
-  LendingCounts counts() const;
+  void ReclaimAll();
+  bool idle() const { return states_.empty(); }
+  OffloadCounts counts() const;
 
  private:
   struct Rate {
     std::uint64_t Measure(std::uint64_t requests);  // each tick; a second, lately
     std::uint64_t seen = 0, sum = 0;
   };
-  struct Loan {
+  struct SpaceState {
     Claim claim = {};
     Rate rate;
     bool noticed = true;
     SpaceBackend* space = nullptr;  // while it is busy
     std::shared_ptr<coord::Backend> hold = nullptr;
-    std::size_t lent_to = 0;  // as far as this knows: anybody may recall it
+    std::size_t offloaded_to = 0;  // as far as this knows: anybody may recall it
     std::uint64_t rest_ticks = 0;
     bool visited = false;  // and not back yet
   };
 
-  void Measure(GroupId group, Loan& loan);
-  void Follow(GroupId group, Loan& loan);
-  void OnReturned(GroupId group, Loan& loan);
-  void Visit(GroupId group, Loan& loan);
+  void Measure(GroupId group, SpaceState& state);
+  void Follow(GroupId group, SpaceState& state);
+  void OnReturned(GroupId group, SpaceState& state);
+  void Visit(GroupId group, SpaceState& state);
   bool IsSteady(SpaceBackend& space) const;
 
   Commons& commons_;
   const std::function<SpaceBackend&(GroupId)> open_;
   std::vector<env::Executor*> reactors_;
-  std::map<GroupId, Loan> loans_;
+  std::map<GroupId, SpaceState> states_;
   Rate first_group_;
-  std::uint64_t ticks_ = 0, loans_made_ = 0;
+  std::uint64_t ticks_ = 0, offload_count_ = 0;
 };
 
 }  // namespace quorate::fleet::remote

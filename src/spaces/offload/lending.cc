@@ -19,7 +19,7 @@ std::size_t Calmest(const std::vector<std::uint64_t>& loads) {
   return static_cast<std::size_t>(std::min_element(loads.begin() + 1, loads.end()) - loads.begin());
 }
 
-bool IsToBeLent(const Claim& claim, std::uint64_t total, const LendingOptions& options) {
+bool ShouldOffload(const Claim& claim, std::uint64_t total, const OffloadOptions& options) {
   const std::uint64_t slack = claim.reactor == 0 ? 1 : 2;
   return slack * total >= options.node_load && slack * claim.load >= options.space_load &&
          200 * claim.load <= (slack + 1) * options.share_percent * total;
@@ -28,30 +28,30 @@ bool IsToBeLent(const Claim& claim, std::uint64_t total, const LendingOptions& o
 }  // namespace
 
 void Place(const std::vector<Claim*>& claims, std::uint64_t other_load, std::size_t reactors,
-           const LendingOptions& options) {
+           const OffloadOptions& options) {
   std::uint64_t total = other_load;
   for (const Claim* claim : claims) total += claim->load;
   std::vector<Claim*> fresh;
-  std::uint64_t lent = 0;
+  std::uint64_t offloaded_load = 0;
   for (Claim* claim : claims) {
-    if (reactors == 0 || !IsToBeLent(*claim, total, options)) {
+    if (reactors == 0 || !ShouldOffload(*claim, total, options)) {
       claim->reactor = 0;
       continue;
     }
-    lent += claim->load;
+    offloaded_load += claim->load;
     if (claim->reactor == 0) fresh.push_back(claim);
   }
   std::vector<std::uint64_t> loads = LoadsOf(claims, reactors);
   std::ranges::stable_sort(fresh, std::greater(), &Claim::load);
   for (Claim* claim : fresh) {
     const std::size_t near = claim->asked_from;
-    const bool fits = near != 0 && near <= reactors && loads[near] + claim->load / 2 <= lent / reactors;
+    const bool fits = near != 0 && near <= reactors && loads[near] + claim->load / 2 <= offloaded_load / reactors;
     claim->reactor = fits ? near : Calmest(loads);
     loads[claim->reactor] += claim->load;
   }
 }
 
-void Even(const std::vector<Claim*>& claims, std::size_t reactors, const LendingOptions& options) {
+void Even(const std::vector<Claim*>& claims, std::size_t reactors, const OffloadOptions& options) {
   if (reactors == 0) return;
   const std::vector<std::uint64_t> loads = LoadsOf(claims, reactors);
   const auto busiest = static_cast<std::size_t>(std::max_element(loads.begin() + 1, loads.end()) - loads.begin());

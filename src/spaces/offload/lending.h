@@ -12,9 +12,9 @@
 
 namespace quorate::fleet {
 
-struct LendingCounts {
+struct OffloadCounts {
   std::vector<std::size_t> on_reactors;  // now
-  std::uint64_t loans = 0;               // since the start
+  std::uint64_t offloads = 0;               // since the start
 };
 
 struct Claim {
@@ -25,8 +25,8 @@ struct Claim {
 
 // Sets each claim's reactor. `other_load` is home's besides.
 void Place(const std::vector<Claim*>& claims, std::uint64_t other_load, std::size_t reactors,
-           const LendingOptions& options);
+           const OffloadOptions& options);
 // Moves at most one, from the busiest reactor to the calmest, unless they differ by no more than small loads waver.
-void Even(const std::vector<Claim*>& claims, std::size_t reactors, const LendingOptions& options);
+void Even(const std::vector<Claim*>& claims, std::size_t reactors, const OffloadOptions& options);
 
 }  // namespace quorate::fleet

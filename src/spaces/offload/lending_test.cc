@@ -10,7 +10,7 @@
 namespace quorate::fleet {
 namespace {
 
-class LendingTest : public testing::Test {
+class OffloadPolicyTest : public testing::Test {
  protected:
   static constexpr std::size_t kReactors = 3;
 
@@ -36,17 +36,17 @@ class LendingTest : public testing::Test {
   std::vector<Claim> claims_;
 };
 
-TEST_F(LendingTest, ACalmNodeLendsNothingAndNoNodeWhatIsIdleOrLarge) {
+TEST_F(OffloadPolicyTest, ACalmNodeLendsNothingAndNoNodeWhatIsIdleOrLarge) {
   EXPECT_EQ(With({200, 200, 200, 200}), (At{0, 0, 0, 0}));
   EXPECT_EQ(With({5'000, 9, 300, 200}), (At{0, 0, 1, 2}));
 }
 
-TEST_F(LendingTest, OneSpaceGetsOutFromBehindABusyDefault) {
+TEST_F(OffloadPolicyTest, OneSpaceGetsOutFromBehindABusyDefault) {
   EXPECT_EQ(With({2'000}), At{0});
   EXPECT_EQ(With({2'000}, 6'000), At{1});
 }
 
-TEST_F(LendingTest, WhatIsLentComesBackOnlyWellBeyondTheBounds) {
+TEST_F(OffloadPolicyTest, WhatIsLentComesBackOnlyWellBeyondTheBounds) {
   EXPECT_EQ(With({250}, 750), At{1});
   EXPECT_EQ(With({350}, 650), At{1});
   EXPECT_EQ(With({5}, 500), At{1});
@@ -55,19 +55,19 @@ TEST_F(LendingTest, WhatIsLentComesBackOnlyWellBeyondTheBounds) {
   EXPECT_EQ(With({100}, 300), At{0});
 }
 
-TEST_F(LendingTest, ASpaceGoesToItsClientsWhileThereIsRoom) {
+TEST_F(OffloadPolicyTest, ASpaceGoesToItsClientsWhileThereIsRoom) {
   claims_.assign(6, {.asked_from = 3});
   EXPECT_EQ(With(std::vector<std::uint64_t>(6, 500)), (At{3, 3, 1, 2, 1, 2}));
 }
 
 // Seven applications at 15 requests a second changed their reactors about once a second.
-TEST_F(LendingTest, SmallLoadsThatWaverMoveNothing) {
+TEST_F(OffloadPolicyTest, SmallLoadsThatWaverMoveNothing) {
   claims_ = {{22, 1}, {20, 1}, {21, 1}, {9, 2}, {8, 2}, {10, 3}, {12, 3}};
   Even(All(), kReactors, {});
   EXPECT_EQ(Reactors(), (At{1, 1, 1, 2, 2, 3, 3}));
 }
 
-TEST_F(LendingTest, EveningComesToRestAndLeavesNoMoveThatWouldHelpMuch) {
+TEST_F(OffloadPolicyTest, EveningComesToRestAndLeavesNoMoveThatWouldHelpMuch) {
   std::mt19937 random(1);
   for (int round = 0; round < 200; ++round) {
     claims_.resize(4 + random() % 60);

@@ -77,7 +77,7 @@ void StatusCollector::AskToLead(const coord::Space& space, ReplicaId node) {
 void StatusCollector::HandOver(GroupId group, ReplicaId node) {
   Replica* replica = replicas_.Find(group);
   if (replica == nullptr) return;
-  replica->strand().Recall();
+  replica->strand().Reclaim();
   if (replica->leads()) replica->MoveLeader(node, site_.now_ns() + kStatusTimeoutNs, [](const Status&) {});
 }
 

@@ -105,7 +105,7 @@ void Budget::Flush(GroupId group, bool release) {
   };
   Tell(group, [flushed, strand = replica == nullptr ? nullptr : &replica->strand()](host::GroupHost& host) {
     host.machine().FlushAll(
-        [flushed, strand](const Status&) { strand == nullptr ? flushed() : strand->ToHome(flushed); });
+        [flushed, strand](const Status&) { strand == nullptr ? flushed() : strand->RunOnMain(flushed); });
   });
 }
 

@@ -51,7 +51,7 @@ Replica* ReplicaSet::Find(GroupId group) const {
 void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal why) {
   Replica* replica = Find(group);
   if (replica == nullptr || replica->withdrawal() >= why) return;
-  replica->strand().Recall();
+  replica->strand().Reclaim();
   replica->Withdraw(why);
   for (ReplicaSetObserver* observer : observers_) observer->OnWithdrawn(*replica);
 }
@@ -186,7 +186,7 @@ void ReplicaSet::End(GroupId group) {
   busy_.insert(group);
   if (broken_.erase(group) != 0) return Forget(group);
   Replica& replica = *ending_.insert(running_.extract(group)).position->second;
-  replica.strand().Recall();
+  replica.strand().Reclaim();
   followed_.erase(group);
   for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStopping(replica);
   replica.links().Cut();

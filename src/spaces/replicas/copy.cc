@@ -42,12 +42,12 @@ Status Replica::Start(Sinks sinks) {
   around.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
     applied_at_ns_ = site_.now_ns();
     Stir();
-    strand_->lent() ? on_applied_away_() : on_applied(*this);
+    strand_->offloaded() ? on_applied_away_() : on_applied(*this);
   };
   around.chores = [this] {
     Stir();
     MeetMembers();
-    if (!strand_->lent()) reconciler_->Tick();
+    if (!strand_->offloaded()) reconciler_->Tick();
   };
   around.open_etcd_file = site_.options.open_etcd_file;
   if (site_.options.observe) around.observe = [this](coord::Machine& own) { return site_.options.observe(spec_, own); };
@@ -73,21 +73,21 @@ host::HostOptions Replica::Options(Done on_damage) {
   group.core.initial = {spec_.voters, {}, {}};
   group.core.seed = site_.random.Next();
   group.hold = [this] { return held_.load(std::memory_order_relaxed); };
-  group.may_sleep = [this] { return !leads() || (!strand_->lent() && HearsAMajority() && !reconciler_->HasWork()); };
+  group.may_sleep = [this] { return !leads() || (!strand_->offloaded() && HearsAMajority() && !reconciler_->HasWork()); };
   group.on_failure = [this, on_damage = std::move(on_damage)](const Status& why) {
-    strand_->GoHome(
+    strand_->ReturnToMain(
         std::bind_front(why.code() == StatusCode::kDataLoss ? on_damage : site_.options.host.group.on_failure, why));
   };
   if (group.on_forgetful) {
     group.on_forgetful = [this](ReplicaId peer) {
-      strand_->GoHome(std::bind_front(site_.options.host.group.on_forgetful, site_.NodeOf(peer)));
+      strand_->ReturnToMain(std::bind_front(site_.options.host.group.on_forgetful, site_.NodeOf(peer)));
     };
   }
   return options;
 }
 
 void Replica::Stir() {
-  if (!std::exchange(stirred_, true) && !strand_->lent()) on_stirred_(*this);
+  if (!std::exchange(stirred_, true) && !strand_->offloaded()) on_stirred_(*this);
 }
 
 void Replica::MeetMembers() {
@@ -95,7 +95,7 @@ void Replica::MeetMembers() {
 }
 
 void Replica::Follow(const coord::Space& space) {
-  strand_->Recall();
+  strand_->Reclaim();
   quota_bytes_ = space.quota_bytes;
   host_->backend().set_quota_bytes(space.quota_bytes);
   reconciler_->Follow(space);
@@ -173,14 +173,14 @@ bool Replica::IsSteady() const {
   return serves() && host_->present().now() && !keeping_ && reconciler_->IsSettled();
 }
 
-void Replica::Lend(env::Executor& reactor, std::function<void()> on_applied) {
+void Replica::Offload(env::Executor& reactor, std::function<void()> on_applied) {
   reported_ = Look();
   on_applied_away_ = std::move(on_applied);
-  strand_->Lend(reactor);
+  strand_->Offload(reactor);
 }
 
 void Replica::Tell(std::function<void(host::GroupHost&)> task) {
-  strand_->FromHome([this, task = std::move(task), alive = std::weak_ptr(alive_)] {
+  strand_->RunOnStrand([this, task = std::move(task), alive = std::weak_ptr(alive_)] {
     if (!alive.expired()) task(*host_);
   });
 }
@@ -213,7 +213,7 @@ Replica::Figures Replica::Look() const {
            .revision = machine.revision(),
            .size_bytes = machine.size_bytes(),
            .trouble = withdrawal_ == Withdrawal::kDiverged ? "its state has diverged; run quorate doctor" : ""},
-          strand_->lent() ? LocalHashesOf(host_->group()) : LocalHashes(),
+          strand_->offloaded() ? LocalHashesOf(host_->group()) : LocalHashes(),
           host_->present().now(),
           machine.backlog_bytes(),
           RequestsIn(status),
@@ -224,7 +224,7 @@ Replica::Figures Replica::Look() const {
 }
 
 Replica::Figures Replica::figures() const {
-  Figures figures = strand_->lent() ? reported_ : Look();
+  Figures figures = strand_->offloaded() ? reported_ : Look();
   figures.load = load();
   return figures;
 }
@@ -235,27 +235,27 @@ LocalHashes LocalHashesOf(const replica::Group& group) {
 }
 
 LocalHashes Replica::hashes() const {
-  return strand_->lent() ? reported_.hashes : LocalHashesOf(host_->group());
+  return strand_->offloaded() ? reported_.hashes : LocalHashesOf(host_->group());
 }
 
 std::uint64_t Replica::backlog_bytes() const {
-  return strand_->lent() ? reported_.backlog_bytes : host_->machine().backlog_bytes();
+  return strand_->offloaded() ? reported_.backlog_bytes : host_->machine().backlog_bytes();
 }
 
 std::uint64_t Replica::requests() const {
-  return strand_->lent() ? reported_.requests + reported_.reads : RequestsOf(*host_) + reads_;
+  return strand_->offloaded() ? reported_.requests + reported_.reads : RequestsOf(*host_) + reads_;
 }
 
 // What it executes to catch up is no load.
 bool Replica::Measure() {
   const std::uint64_t before = requests_;
-  if (strand_->lent()) {
+  if (strand_->offloaded()) {
     requests_ = reported_.requests;
   } else if (std::exchange(stirred_, false)) {
     requests_ = serves() && host_->present().now() ? RequestsOf(*host_) : 0;
   }
   load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (before == 0 || requests_ == 0 ? 0 : requests_ - before);
-  return strand_->lent() || load_sum_ != 0;
+  return strand_->offloaded() || load_sum_ != 0;
 }
 
 std::uint64_t Replica::load() const {

@@ -71,7 +71,7 @@ class Replica {
   // ---- at home, with the copy there
   void OnSilent(ReplicaId node);
   void Withdraw(Withdrawal why);
-  void Lend(env::Executor& reactor, std::function<void()> on_applied);  // which is called in the place of the sink
+  void Offload(env::Executor& reactor, std::function<void()> on_applied);  // which is called in the place of the sink
 
   // ---- at home. Of one that is lent, the figures are those of its last report
   const ReplicaSpec& spec() const { return spec_; }
@@ -83,7 +83,7 @@ class Replica {
   Figures figures() const;
   LocalHashes hashes() const;
   Withdrawal withdrawal() const { return withdrawal_; }
-  std::uint64_t size_bytes() const { return strand_->lent() ? reported_.size_bytes : host_->machine().size_bytes(); }
+  std::uint64_t size_bytes() const { return strand_->offloaded() ? reported_.size_bytes : host_->machine().size_bytes(); }
   std::uint64_t backlog_bytes() const;
   std::uint64_t requests() const;  // as RequestsOf, and all reads
   bool Measure();                  // once a second; false: there is no need before it stirs

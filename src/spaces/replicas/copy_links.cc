@@ -30,7 +30,7 @@ void ReplicaLinks::Send(ReplicaId peer, Bytes frame) {
   out.PutVarint(coord::GenerationOf(self_));
   out.PutVarint(coord::GenerationOf(peer));
   out.PutRaw(frame.view());
-  strand_.ToHome([&router = router_, node = to->node, link = to->link, out = std::move(out)]() mutable {
+  strand_.RunOnMain([&router = router_, node = to->node, link = to->link, out = std::move(out)]() mutable {
     if (router.LinkOf(node) == link) router.Send(node, std::move(out));
   });
 }
@@ -66,7 +66,7 @@ void ReplicaLinks::Drop(Known& known) {
 void ReplicaLinks::Deliver(ReplicaFrame frame) {
   if (frame.to != self_) return;
   const LinkId link = router_.LinkOf(frame.from);
-  strand_.FromHome([this, link, frame = std::move(frame), alive = std::weak_ptr(alive_)]() mutable {
+  strand_.RunOnStrand([this, link, frame = std::move(frame), alive = std::weak_ptr(alive_)]() mutable {
     if (!alive.expired() && router_.LinkOf(frame.from) == link) Take(std::move(frame));
   });
 }

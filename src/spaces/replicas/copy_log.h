@@ -24,9 +24,9 @@ class ReplicaLog final : public wal::Journal {
 
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override {
     auto durable = [weak = strand_.weak_from_this(), done = std::move(done)]() mutable {
-      if (const auto strand = weak.lock()) strand->FromHome(std::move(done));
+      if (const auto strand = weak.lock()) strand->RunOnStrand(std::move(done));
     };
-    strand_.ToHome([&log = log_, group, batch = std::move(batch), durable = std::move(durable)]() mutable {
+    strand_.RunOnMain([&log = log_, group, batch = std::move(batch), durable = std::move(durable)]() mutable {
       log.Submit(group, std::move(batch), std::move(durable));
     });
   }
@@ -34,13 +34,13 @@ class ReplicaLog final : public wal::Journal {
   void Load(GroupId group, consensus::LoadLog wanted, std::function<void(Entries)> done) override {
     auto loaded = [weak = strand_.weak_from_this(), done = std::move(done)](Entries entries) {
       if (const auto strand = weak.lock())
-        strand->FromHome([done, entries = std::move(entries)]() mutable { done(std::move(entries)); });
+        strand->RunOnStrand([done, entries = std::move(entries)]() mutable { done(std::move(entries)); });
     };
-    strand_.ToHome([&log = log_, group, wanted, loaded = std::move(loaded)] { log.Load(group, wanted, loaded); });
+    strand_.RunOnMain([&log = log_, group, wanted, loaded = std::move(loaded)] { log.Load(group, wanted, loaded); });
   }
 
   void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override {
-    strand_.ToHome([&log = log_, group, meta, keep_from] { log.Release(group, meta, keep_from); });
+    strand_.RunOnMain([&log = log_, group, meta, keep_from] { log.Release(group, meta, keep_from); });
   }
 
  private:

@@ -6,7 +6,7 @@
 namespace quorate::fleet {
 
 // Loads are requests a second. What was lent comes back at half of either bound.
-struct LendingOptions {
+struct OffloadOptions {
   std::uint64_t node_load = 1'000;  // below it home is not worth relieving
   std::uint64_t space_load = 10;
   std::uint64_t share_percent = 25;  // of the node's load, at most; it comes back at one and a half times that

@@ -34,7 +34,7 @@ struct SpaceManagerOptions {
   std::uint64_t backlog_bytes = 64 << 20;   // the same: applied, and not yet in the store
   std::uint64_t linger_ns = 3'000'000'000;  // for which a copy that has ended still answers what it was asked before
   bool has_reactors = false;                // to which spaces may be lent, from Backends::LendTo on
-  LendingOptions lending;
+  OffloadOptions offload;
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The copy is there until `done`.
   std::function<void(Replica& replica, Done done)> keep_last = [](Replica&, const Done& done) { done({}); };

@@ -54,7 +54,7 @@ void Resolver::Watch(GroupId group, host::GroupHost& host) {
 host::GroupHost* Resolver::HostOf(GroupId group) const {
   if (group == coord::kSystemGroup) return &desk_.site.first_group;
   const Replica* replica = replicas_.Find(group);
-  return replica == nullptr || replica->strand().lent() ? nullptr : &replica->host();
+  return replica == nullptr || replica->strand().offloaded() ? nullptr : &replica->host();
 }
 
 void Resolver::Tick() {

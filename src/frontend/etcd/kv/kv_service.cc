@@ -70,7 +70,7 @@ void KvService::ProposeAndAnswer(std::size_t message_size, coord::CommandBody bo
 template <class Answer>
 void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Answer answer) {
   if (!coord::ReadsValues(body)) return ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
-  if (edge::Shortcuts* shortcuts = wiring_.options.shortcuts) {
+  if (edge::FastPath* shortcuts = wiring_.options.shortcuts) {
     coord::Command command{.envelope = {}, .body = std::move(body)};
     if (!reply.ShowFences(&command.envelope)) return;
     return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto told) {
@@ -105,7 +105,7 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
     const Answer answer;
   };
   auto reading = std::make_shared<Reading>(std::move(query), reply, std::move(answer));
-  if (edge::Shortcuts* shortcuts = wiring_.options.shortcuts) {
+  if (edge::FastPath* shortcuts = wiring_.options.shortcuts) {
     return shortcuts->ReadIfSmall(
         reply.context(), serializable, std::move(reading->query), [this, reading](auto&& told) {
           auto* large = std::get_if<edge::NotSmall<coord::Query>>(&told);

@@ -74,15 +74,15 @@ struct OverAnEdge {
     return options;
   }
 
-  edge::Home home;
-  edge::EdgeBackend backend;
+  edge::MainThreadHub home;
+  edge::WorkerBackend backend;
 };
 
 class FrontendTest : public testing::Test {
  protected:
   explicit FrontendTest(Options options = {})
       : apart_(GroupIsApart() ? std::make_unique<OverAnEdge>(backend_, home_, executor_) : nullptr),
-        home_thread_(apart_ ? std::make_unique<HomeThread>(apart_->home, home_, executor_) : nullptr),
+        home_thread_(apart_ ? std::make_unique<TestMainThread>(apart_->home, home_, executor_) : nullptr),
         frontend_(apart_ ? static_cast<coord::Backend&>(apart_->backend) : backend_, executor_, random_,
                   apart_ ? apart_->With(std::move(options)) : std::move(options)) {}
   // All calls have ended: nothing is held for anybody.
@@ -140,7 +140,7 @@ class FrontendTest : public testing::Test {
   CountingRandom random_;
   FakeBackend backend_{GroupIsApart() ? home_ : executor_};
   const std::unique_ptr<OverAnEdge> apart_;
-  const std::unique_ptr<HomeThread> home_thread_;
+  const std::unique_ptr<TestMainThread> home_thread_;
   EtcdFrontend frontend_;
 };
 

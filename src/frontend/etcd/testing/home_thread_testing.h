@@ -17,14 +17,14 @@
 
 namespace quorate::frontend::etcd {
 
-class HomeThread final : private ManualExecutor::Companion {
+class TestMainThread final : private ManualExecutor::Companion {
  public:
   // `there` is the group's executor, `here` the frontend's.
-  HomeThread(edge::Home& home, ManualExecutor& there, ManualExecutor& here)
-      : home_(home), there_(there), here_(here), thread_([this] { Run(); }) {
+  TestMainThread(edge::MainThreadHub& hub, ManualExecutor& there, ManualExecutor& here)
+      : hub_(hub), there_(there), here_(here), thread_([this] { Run(); }) {
     here_.JoinWith(this);
   }
-  ~HomeThread() override {
+  ~TestMainThread() override {
     here_.JoinWith(nullptr);
     Set(State::kEnds);
     thread_.join();
@@ -44,7 +44,7 @@ class HomeThread final : private ManualExecutor::Companion {
   void Run() {
     while (WaitWhile(State::kRests) != State::kEnds) {
       advance_ns_ > 0 ? there_.Advance(advance_ns_) : static_cast<void>(there_.RunReady());
-      home_.Publish();
+      hub_.Publish();
       Set(State::kRests);
     }
   }
@@ -59,7 +59,7 @@ class HomeThread final : private ManualExecutor::Companion {
     return state_;
   }
 
-  edge::Home& home_;
+  edge::MainThreadHub& hub_;
   ManualExecutor& there_;
   ManualExecutor& here_;
   std::uint64_t advance_ns_ = 0;
