@@ -24,13 +24,13 @@ namespace {
 
 class GroupHostImpl final : public GroupHost {
  public:
-  GroupHostImpl(HostOptions options, GroupServices node, Surroundings surroundings,
+  GroupHostImpl(HostOptions options, GroupServices node, HostHooks hooks,
                 std::unique_ptr<coord::Machine> machine)
       : options_(std::move(options)),
         node_(node),
-        surroundings_(std::move(surroundings)),
+        hooks_(std::move(hooks)),
         machine_(std::move(machine)),
-        observed_(surroundings_.observe ? surroundings_.observe(*machine_) : nullptr) {}
+        observed_(hooks_.observe ? hooks_.observe(*machine_) : nullptr) {}
 
   Status Begin() {
     Result<std::unique_ptr<replica::Group>> group =
@@ -39,10 +39,10 @@ class GroupHostImpl final : public GroupHost {
     if (!group.ok()) return group.status();
     group_ = *std::move(group);
     control_.emplace(*group_);
-    present_.emplace(*group_, surroundings_.on_present);
-    guards_.emplace(self(), *group_, *machine_, surroundings_, [this] { return control_->CaughtUp(); });
-    downloads_.emplace(Maker(), *group_, *machine_, node_.executor, node_.clock, surroundings_.open_etcd_file);
-    backend_.emplace(options_, *group_, *machine_, *present_, node_.executor, node_.clock, surroundings_.troubles,
+    present_.emplace(*group_, hooks_.on_present);
+    guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
+    downloads_.emplace(Maker(), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
+    backend_.emplace(options_, *group_, *machine_, *present_, node_.executor, node_.clock, hooks_.troubles,
                      *guards_, *downloads_);
     reconfiguration_.emplace(self(), *control_);
     raiser_.emplace(options_, *backend_, node_.clock, [this] { return CommonFeatureLevel(); });
@@ -104,7 +104,7 @@ class GroupHostImpl final : public GroupHost {
     options.on_applied = [this] {
       housekeeping_->OnApplied();
       backend_->OnApplied();
-      surroundings_.on_applied();
+      hooks_.on_applied();
     };
     return options;
   }
@@ -112,7 +112,7 @@ class GroupHostImpl final : public GroupHost {
   void Tick() {
     if (!backend_->asleep()) {
       present_->Look();
-      surroundings_.chores();
+      hooks_.chores();
     }
     auto_compaction_->Tick(node_.clock.MonotonicNs(), machine_->revision(), machine_->compact_revision(),
                            backend_->cluster().leader == self());
@@ -127,12 +127,12 @@ class GroupHostImpl final : public GroupHost {
   // Of all that take part in the group, also those that are to leave it.
   FeatureLevelRaiser::Common CommonFeatureLevel() const {
     FeatureLevelRaiser::Common common{options_.feature_level_max};
-    const std::set<ReplicaId> linked = surroundings_.linked();
+    const std::set<ReplicaId> linked = hooks_.linked();
     const consensus::Membership& members = group_->membership();
     for (const auto* part : {&members.voters, &members.outgoing, &members.learners}) {
       for (const ReplicaId id : *part) {
         if (id == self()) continue;
-        common.level = std::min(common.level, surroundings_.knows_level(id));
+        common.level = std::min(common.level, hooks_.knows_level(id));
         common.linked = common.linked && linked.contains(id);
       }
     }
@@ -151,7 +151,7 @@ class GroupHostImpl final : public GroupHost {
 
   const HostOptions options_;
   const GroupServices node_;
-  const Surroundings surroundings_;
+  const HostHooks hooks_;
   const std::unique_ptr<coord::Machine> machine_;
   const std::unique_ptr<replica::StateMachine> observed_;  // null: the group has the machine itself
   std::unique_ptr<replica::Group> group_;
@@ -168,9 +168,9 @@ class GroupHostImpl final : public GroupHost {
 
 }  // namespace
 
-Result<std::unique_ptr<GroupHost>> GroupHost::Start(HostOptions options, GroupServices node, Surroundings surroundings,
+Result<std::unique_ptr<GroupHost>> GroupHost::Start(HostOptions options, GroupServices node, HostHooks hooks,
                                                     std::unique_ptr<coord::Machine> machine) {
-  auto host = std::make_unique<GroupHostImpl>(std::move(options), node, std::move(surroundings), std::move(machine));
+  auto host = std::make_unique<GroupHostImpl>(std::move(options), node, std::move(hooks), std::move(machine));
   RETURN_IF_ERROR(host->Begin());
   return std::unique_ptr<GroupHost>(std::move(host));
 }

@@ -25,7 +25,7 @@ class GroupHost {
  public:
   // Over the opened state. From here on it answers; the transport begins when the caller starts it with group().
   // REQUIRES replica::PrepareSnapshotDirectory.
-  static Result<std::unique_ptr<GroupHost>> Start(HostOptions options, GroupServices node, Surroundings surroundings,
+  static Result<std::unique_ptr<GroupHost>> Start(HostOptions options, GroupServices node, HostHooks hooks,
                                                   std::unique_ptr<coord::Machine> machine);
   virtual ~GroupHost() = default;
 

@@ -151,11 +151,11 @@ struct TestMember {
   members::Present present{group, [] {}};
   std::set<ReplicaId> linked = {ReplicaId(2), ReplicaId(3)};
   std::set<ReplicaId> caught_up;
-  Surroundings surroundings = Around();
-  QuorumGuards guards{kSelf, group, *machine, surroundings, [this] { return caught_up; }};
-  SnapshotDownloads downloads{{}, group, *machine, executor, clock, surroundings.open_etcd_file};
+  HostHooks hooks = MakeHooks();
+  QuorumGuards guards{kSelf, group, *machine, hooks, [this] { return caught_up; }};
+  SnapshotDownloads downloads{{}, group, *machine, executor, clock, hooks.open_etcd_file};
   GroupBackend backend{OptionsOfThree(),      group,  *machine, present, executor, clock,
-                       surroundings.troubles, guards, downloads};
+                       hooks.troubles, guards, downloads};
 
  private:
   class EmptyDownload final : public coord::SnapshotDownload {
@@ -167,13 +167,13 @@ struct TestMember {
    private:
     const std::shared_ptr<const bool> place_;
   };
-  Surroundings Around() {
-    Surroundings around;
-    around.linked = [this] { return linked; };
-    around.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> place) {
+  HostHooks MakeHooks() {
+    HostHooks result;
+    result.linked = [this] { return linked; };
+    result.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> place) {
       return std::make_unique<EmptyDownload>(std::move(place));
     };
-    return around;
+    return result;
   }
 };
 

@@ -72,7 +72,7 @@ struct NodeServices {
 using OpenEtcdFile = std::function<std::unique_ptr<coord::SnapshotDownload>(
     std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place)>;
 
-struct Surroundings {
+struct HostHooks {
   std::function<std::set<ReplicaId>()> linked;          // the members that can be reached now
   std::function<std::uint32_t(ReplicaId)> knows_level;  // up to which feature level its build does; 0: nobody can say
   std::function<Status()> prepare_to_grow = [] { return Status::Ok(); };  // before the first other member is added

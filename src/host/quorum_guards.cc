@@ -31,8 +31,8 @@ Status SpacesOutlive(ReplicaId leaving, const std::vector<coord::MemberInfo>& me
 }  // namespace
 
 QuorumGuards::QuorumGuards(ReplicaId self, const replica::Group& group, const coord::Machine& machine,
-                           const Surroundings& surroundings, std::function<std::set<ReplicaId>()> caught_up)
-    : self_(self), group_(group), machine_(machine), surroundings_(surroundings), caught_up_(std::move(caught_up)) {}
+                           const HostHooks& hooks, std::function<std::set<ReplicaId>()> caught_up)
+    : self_(self), group_(group), machine_(machine), hooks_(hooks), caught_up_(std::move(caught_up)) {}
 
 Status QuorumGuards::Check(const coord::CommandBody& body) const {
   const auto* rise = std::get_if<coord::RaiseFeatureLevel>(&body);
@@ -45,13 +45,13 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
     return CanGrow(members, ReplicaId());
   }
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) {
-    const bool runs = replace->old_id == self_ || surroundings_.linked().contains(replace->old_id);
+    const bool runs = replace->old_id == self_ || hooks_.linked().contains(replace->old_id);
     if (runs) RETURN_IF_ERROR(SpacesOutlive(replace->old_id, members, machine_.spaces()));
     return CanGrow(members, replace->old_id);
   }
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) {
     RETURN_IF_ERROR(CanRemove(members, remove->id));
-    RETURN_IF_ERROR(surroundings_.let_leave(remove->id));
+    RETURN_IF_ERROR(hooks_.let_leave(remove->id));
     return SpacesOutlive(remove->id, members, machine_.spaces());
   }
   if (const auto* promote = std::get_if<coord::PromoteMember>(&body)) return CanPromote(members, promote->id);
@@ -60,8 +60,8 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
 
 // Every voter but the one that leaves must be there.
 Status QuorumGuards::CanGrow(const Members& members, ReplicaId leaving) const {
-  RETURN_IF_ERROR(surroundings_.prepare_to_grow());
-  const std::set<ReplicaId> linked = surroundings_.linked();
+  RETURN_IF_ERROR(hooks_.prepare_to_grow());
+  const std::set<ReplicaId> linked = hooks_.linked();
   for (const coord::MemberInfo& member : members) {
     if (member.learner || member.id == leaving || member.id == self_) continue;
     if (!linked.contains(member.id)) return coord::errors::UnhealthyCluster();
@@ -74,7 +74,7 @@ Status QuorumGuards::CanRemove(const Members& members, ReplicaId leaving) const 
   const auto found = std::find_if(members.begin(), members.end(), [&](const auto& m) { return m.id == leaving; });
   if (found == members.end() || found->learner) return Status::Ok();
   if (!coord::EnoughStarted(members, 0, 0, leaving)) return coord::errors::NotEnoughStarted();
-  const std::set<ReplicaId> linked = surroundings_.linked();
+  const std::set<ReplicaId> linked = hooks_.linked();
   if (leaving != self_ && !linked.contains(leaving)) return Status::Ok();
   std::size_t voters = 0;
   std::size_t active = 0;
@@ -92,7 +92,7 @@ Status QuorumGuards::CanPromote(const Members& members, ReplicaId learner) const
   const auto found = std::find_if(members.begin(), members.end(), [&](const auto& m) { return m.id == learner; });
   if (found == members.end() || !found->learner) return Status::Ok();
   const bool leads = group_.leadership().role == consensus::Role::kLeader;
-  const bool ready = leads ? caught_up_().contains(learner) : surroundings_.linked().contains(learner);
+  const bool ready = leads ? caught_up_().contains(learner) : hooks_.linked().contains(learner);
   return ready ? Status::Ok() : coord::errors::LearnerNotReady();
 }
 

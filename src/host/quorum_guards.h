@@ -22,12 +22,12 @@ class QuorumGuards {
  public:
   // `caught_up`: the learners that could vote; asked on the leader only.
   QuorumGuards(ReplicaId self, const replica::Group& group, const coord::Machine& machine,
-               const Surroundings& surroundings, std::function<std::set<ReplicaId>()> caught_up);
+               const HostHooks& hooks, std::function<std::set<ReplicaId>()> caught_up);
 
   // For a rise of the feature level that names no members, as a person's does.
   void CheckRisesBy(std::function<Status(std::uint32_t level)> check) { check_rise_ = std::move(check); }
 
-  std::set<ReplicaId> Linked() const { return surroundings_.linked(); }
+  std::set<ReplicaId> Linked() const { return hooks_.linked(); }
 
   // Ok for every other command that changes no members.
   Status Check(const coord::CommandBody& body) const;
@@ -41,7 +41,7 @@ class QuorumGuards {
   const ReplicaId self_;
   const replica::Group& group_;
   const coord::Machine& machine_;
-  const Surroundings& surroundings_;
+  const HostHooks& hooks_;
   const std::function<std::set<ReplicaId>()> caught_up_;
   std::function<Status(std::uint32_t)> check_rise_;
 };

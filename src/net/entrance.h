@@ -14,7 +14,7 @@ struct Address {  // of Listener::Add
   std::atomic<bool> removed = false;
 };
 
-struct Entrance {
+struct ConnectionOrigin {
   std::shared_ptr<const Address> address = nullptr;  // null: one of Listener::Bind
   std::string server_name = {};                      // that the client has named in TLS
   std::shared_ptr<const void> place = nullptr;       // among the listener's connections, of one that it does not serve

@@ -15,7 +15,7 @@
 namespace quorate::net {
 
 class Reactor;
-struct Entrance;
+struct ConnectionOrigin;
 
 class StreamEvents {
  public:
@@ -55,7 +55,7 @@ class Stream {
   virtual std::string failure() const { return {}; }  // why it is kClosed, when the other end did not just leave
   virtual std::string server_name() const { return {}; }
 
-  std::shared_ptr<const Entrance> entrance;  // its listener's note; null: there is nothing to say
+  std::shared_ptr<const ConnectionOrigin> entrance;  // its listener's note; null: there is nothing to say
 };
 
 }  // namespace quorate::net

@@ -373,7 +373,7 @@ class Node {
     options.sender.rate_bytes = config_.snapshot_rate_bytes;
     options.sender.allowance = std::make_shared<replica::SnapshotAllowance>();
     const host::NodeServices services{*log_, links(), *disk_, executor_, clock_};
-    const host::Surroundings around = AroundTheGroup();
+    const host::HostHooks around = AroundTheGroup();
     Result<std::unique_ptr<host::GroupHost>> host =
         host::GroupHost::Start(options, services.Whole(), around, std::move(opened_));
     if (!host.ok()) return host.status();
@@ -385,7 +385,7 @@ class Node {
     FollowMembers();
     RETURN_IF_ERROR(serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
                                    [this] { return OutOfRoom(); }}));
-    spaces_->manager().site().router.Start(serving_.listener());
+    spaces_->manager().context().router.Start(serving_.listener());
     return serving_.StartDrivers();
   }
 
@@ -413,7 +413,7 @@ class Node {
       const std::vector<ReplicaId> removed = machine().removed_members();
       if (std::find(removed.begin(), removed.end(), config_.self) != removed.end()) Leave();
     };
-    options.busy_notices = [this](ReplicaId peer) { return spaces_->manager().site().router.BusyNoticesOf(peer); };
+    options.busy_notices = [this](ReplicaId peer) { return spaces_->manager().context().router.BusyNoticesOf(peer); };
     options.on_forgetful = [this](ReplicaId peer) { transport_->Condemn(peer); };
     options.on_failure = [this](const Status& why) {
       Fail(why.code() == StatusCode::kDataLoss ? keyspace_->MarkDamaged(why) : why);
@@ -422,8 +422,8 @@ class Node {
     return options;
   }
 
-  host::Surroundings AroundTheGroup() {
-    host::Surroundings around;
+  host::HostHooks AroundTheGroup() {
+    host::HostHooks around;
     around.linked = [this] { return Linked(); };
     around.knows_level = [this](ReplicaId member) { return LevelOf(member); };
     around.prepare_to_grow = [this] { return ListenToPeers(); };

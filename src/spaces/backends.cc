@@ -19,18 +19,18 @@ constexpr std::uint64_t kCurrentTableWaitNs = 2'000'000'000;
 
 }  // namespace
 
-class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetObserver {
+class Backends::Parts final : public remote::FairMux::Receiver, public ReplicaSetObserver {
  public:
-  explicit Parts(SpaceManager& manager) : commons{manager.site(), manager.replicas(), *this} {
-    commons.replicas.Observe(this);
-    commons.site.router.BeforeChange([this] { scheduler.ReclaimAll(); });
+  explicit Parts(SpaceManager& manager) : context{manager.context(), manager.replicas(), *this} {
+    context.replicas.Observe(this);
+    context.space_context.router.BeforeChange([this] { scheduler.ReclaimAll(); });
   }
   ~Parts() override {
     scheduler.ReclaimAll();
-    commons.site.router.BeforeChange([] {});
+    context.space_context.router.BeforeChange([] {});
     for (auto& [group, space] : spaces) space.calls().Forget();  // what waits may hold a watch or a download
-    commons.replicas.StopObserving(this);
-    if (timer_ != 0) commons.site.node.executor.Cancel(timer_);
+    context.replicas.StopObserving(this);
+    if (timer_ != 0) context.space_context.node.executor.Cancel(timer_);
   }
 
   remote::SpaceBackend* Find(GroupId group) {
@@ -44,21 +44,21 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
   }
 
   remote::SpaceBackend& Open(GroupId group) {
-    const auto [space, fresh] = spaces.try_emplace(group, commons, group);
+    const auto [space, fresh] = spaces.try_emplace(group, context, group);
     if (fresh) space->second.route().Look();
     TickLater();
     return space->second;
   }
 
-  remote::Commons commons;
+  remote::ForwardingContext context;
   std::map<GroupId, remote::SpaceBackend> spaces;  // that are in use
-  const std::uint64_t started_ns = commons.site.now_ns();
-  remote::SpaceScheduler scheduler{commons, std::bind_front(&Parts::Open, this)};
+  const std::uint64_t started_ns = context.space_context.now_ns();
+  remote::SpaceScheduler scheduler{context, std::bind_front(&Parts::Open, this)};
 
  private:
   void TickLater() {
     if (timer_ != 0 || (spaces.empty() && scheduler.idle())) return;
-    timer_ = commons.site.node.executor.After(remote::kTickNs, [this] {
+    timer_ = context.space_context.node.executor.After(remote::kTickNs, [this] {
       for (auto at = spaces.begin(); at != spaces.end();) {
         const bool used = at->second.strand().offloaded() || TickOnMain(at->second);
         if (!used) at->second.route().Leave();
@@ -72,7 +72,7 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
 
   bool TickOnMain(remote::SpaceBackend& space) {
     if (space.Dozes()) return true;
-    if (Replica* replica = space.desk().replica()) scheduler.Notice(*replica);
+    if (Replica* replica = space.server().replica()) scheduler.Notice(*replica);
     return space.Tick();
   }
 
@@ -83,23 +83,23 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
     if (!remote::Wire(message).Get(&say, &id)) return;
     if (say == Say::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
       for (auto& [any, space] : spaces) space.OnMessage(space.route().node(), message);
-    } else if (spaces.contains(group) || commons.replicas.Find(group) != nullptr) {
-      Open(group).courier().Deliver(node, message);
+    } else if (spaces.contains(group) || context.replicas.Find(group) != nullptr) {
+      Open(group).channel().Deliver(node, message);
     } else if (say == Say::kView) {
-      commons.lanes.Send(node, group, remote::Encode(Say::kLeave, remote::kNoId));
+      context.mux.Send(node, group, remote::Encode(Say::kLeave, remote::kNoId));
     } else if (say == Say::kEnter || (say >= Say::kPropose && say < Say::kView)) {
-      commons.lanes.Send(node, group, remote::Encode(Say::kNotHere, id));
+      context.mux.Send(node, group, remote::Encode(Say::kNotHere, id));
     }
   }
   void OnLost(ReplicaId node) override {
-    for (auto& [group, space] : spaces) space.desk().OnLost(node);
+    for (auto& [group, space] : spaces) space.server().OnLost(node);
     OnSilent(node);
   }
   void OnSilent(ReplicaId node) override {
     for (auto& [group, space] : spaces) space.OnSilent(node);
   }
   void OnDrained(GroupId group) override {
-    if (remote::SpaceBackend* space = FindOnMain(group)) space->desk().OnDrained();
+    if (remote::SpaceBackend* space = FindOnMain(group)) space->server().OnDrained();
   }
 
   void OnTableChanged() override {
@@ -109,8 +109,8 @@ class Backends::Parts final : public remote::Lanes::Receiver, public ReplicaSetO
   }
   void OnReplicaStarted(Replica& replica) override {
     remote::SpaceBackend* space = Find(replica.spec().group);
-    if (space == nullptr || space->desk().replica() == &replica) return;  // another observer has asked for it just now
-    space->desk().SetReplica(&replica);
+    if (space == nullptr || space->server().replica() == &replica) return;  // another observer has asked for it just now
+    space->server().SetReplica(&replica);
     space->route().Look();
   }
   void OnApplied(Replica& replica) override {
@@ -132,25 +132,25 @@ Backends::~Backends() = default;
 
 void Backends::Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) {
   if (name == coord::kDefaultSpace) return done(coord::kSystemGroup);
-  Site& site = parts_->commons.site;
-  const auto look = [&site, name]() -> Result<GroupId> {
-    const coord::Space* row = site.table().Named(name);
+  SpaceContext& space_context = parts_->context.space_context;
+  const auto look = [&space_context, name]() -> Result<GroupId> {
+    const coord::Space* row = space_context.table().Named(name);
     if (row == nullptr) return coord::errors::NoSuchSpace(name);
     if (row->phase > coord::Space::Phase::kServing) return coord::errors::SpaceDeleted();
     return row->group;
   };
   // The name may have been given to a new space while this node was away.
-  const auto usable = [&replicas = parts_->commons.replicas](const Result<GroupId>& group) {
+  const auto usable = [&replicas = parts_->context.replicas](const Result<GroupId>& group) {
     const Replica* replica = group.ok() ? replicas.Find(*group) : nullptr;
     return group.ok() && (replica == nullptr || replica->withdrawal() != Replica::Withdrawal::kDeleted);
   };
   coord::RequestContext context;
   if (const Result<GroupId> known = look(); usable(known)) {
     context.deadline_ns = parts_->started_ns + kCurrentTableWaitNs;
-    if (site.TableIsOfThisLife() || site.now_ns() >= context.deadline_ns) return done(known);
+    if (space_context.TableIsOfThisLife() || space_context.now_ns() >= context.deadline_ns) return done(known);
   }
-  site.first_group.backend().ReadBarrier(context, [look, usable, done = std::move(done),
-                                                   alive = std::weak_ptr(parts_->commons.alive)](const Status& passed) {
+  space_context.first_group.backend().ReadBarrier(context, [look, usable, done = std::move(done),
+                                                   alive = std::weak_ptr(parts_->context.alive)](const Status& passed) {
     if (alive.expired()) return;
     const Result<GroupId> group = look();
     done(passed.ok() || usable(group) ? group : coord::errors::NoLeader());
@@ -158,7 +158,7 @@ void Backends::Resolve(const std::string& name, std::function<void(Result<GroupI
 }
 
 std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {
-  if (group == coord::kSystemGroup) return {std::shared_ptr<void>(), &parts_->commons.site.first_group.backend()};
+  if (group == coord::kSystemGroup) return {std::shared_ptr<void>(), &parts_->context.space_context.first_group.backend()};
   remote::SpaceBackend& space = parts_->Open(group);
   if (!space.strand().movable()) return space.Hold();
   return std::make_shared<remote::KeptBackend>(space.strand(), space.Hold());
@@ -180,24 +180,24 @@ OffloadCounts Backends::offload_counts() const {
 ReplicaId Backends::ServedBy(GroupId group) const {
   remote::SpaceBackend* space = parts_->Find(group);
   if (space == nullptr) return {};
-  return space->strand().offloaded() ? parts_->commons.site.self : space->route().node();
+  return space->strand().offloaded() ? parts_->context.space_context.self : space->route().node();
 }
 
 void Backends::OnViews(std::function<void(GroupId)> changed) {
-  parts_->commons.on_view = std::move(changed);
+  parts_->context.on_view = std::move(changed);
 }
 
 void Backends::NameAddressesBy(Addresses addresses) {
-  parts_->commons.addresses = std::move(addresses);
+  parts_->context.addresses = std::move(addresses);
 }
 
 Accounts Backends::accounts() const {
-  const remote::Commons& commons = parts_->commons;
+  const remote::ForwardingContext& context = parts_->context;
   std::uint64_t at_desks = 0;
-  for (auto& [group, space] : parts_->spaces) at_desks += space.strand().offloaded() ? 0 : space.desk().held();
-  return {{"bytes asked of spaces", commons.asked.used},
-          {"bytes proposed to spaces", commons.proposed.used},
-          {"watches and waits in spaces", commons.watches.used},
+  for (auto& [group, space] : parts_->spaces) at_desks += space.strand().offloaded() ? 0 : space.server().held();
+  return {{"bytes asked of spaces", context.asked.used},
+          {"bytes proposed to spaces", context.proposed.used},
+          {"watches and waits in spaces", context.watches.used},
           {"held for other nodes", at_desks}};
 }
 

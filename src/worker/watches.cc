@@ -69,7 +69,7 @@ Watches::Watch* Watches::FindBegun(coord::WatchHandle handle) {
 void Watches::OnEvents(coord::WatchHandle handle, Revision revision, std::vector<coord::WatchEvent> events) {
   Watch* watch = FindBegun(handle);
   if (watch == nullptr) return;
-  if (!HasRoom(*watch->sink)) {
+  if (!CheckCapacity(*watch->sink)) {
     watch->request.start_revision = events.front().event.kv.mod_revision;
     coord::RequestContext context;
     context.who = coord::ServerIdentity();  // rights are judged once, when a watch is created
@@ -77,7 +77,7 @@ void Watches::OnEvents(coord::WatchHandle handle, Revision revision, std::vector
   }
   watch->sink->real->OnEvents(watch->request.id, revision, std::move(events));
   watch = FindBegun(handle);  // the sink may have cancelled it
-  if (watch != nullptr) HasRoom(*watch->sink);
+  if (watch != nullptr) CheckCapacity(*watch->sink);
 }
 
 void Watches::OnCompacted(coord::WatchHandle handle, Revision compact_revision) {
@@ -89,7 +89,7 @@ void Watches::OnCompacted(coord::WatchHandle handle, Revision compact_revision) 
   sink->OnCompacted(id, compact_revision);
 }
 
-bool Watches::HasRoom(Sink& sink) {
+bool Watches::CheckCapacity(Sink& sink) {
   if (sink.real->CanTake()) return true;
   sink.stream->full = true;
   full_.insert(&sink);

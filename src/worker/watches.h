@@ -52,7 +52,7 @@ class Watches final : private WatchFeed::Receiver {
   void OnCompacted(coord::WatchHandle handle, Revision compact_revision) override;
   Watch* FindBegun(coord::WatchHandle handle);
   void Begin(coord::WatchHandle handle, coord::RequestContext context, std::function<void(Result<Revision>)> created);
-  bool HasRoom(Sink& sink);  // if not, home is told
+  bool CheckCapacity(Sink& sink);  // if not, home is told
   void LookLater();
 
   ThreadBridge& bridge_;

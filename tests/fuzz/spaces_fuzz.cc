@@ -113,8 +113,8 @@ class Node final : private env::Transport, private env::Random {
     return options;
   }
 
-  host::Surroundings Hooks() {
-    host::Surroundings hooks;
+  host::HostHooks Hooks() {
+    host::HostHooks hooks;
     hooks.linked = [] { return std::set<ReplicaId>(); };
     hooks.knows_level = [](ReplicaId) { return coord::kFeatureLevelMax; };
     hooks.on_applied = hooks.on_present = [this] {
@@ -139,7 +139,7 @@ class Node final : private env::Transport, private env::Random {
     loop_.RunFor(kTickNs);
   }
 
-  fleet::Router& router() { return manager_->site().router; }
+  fleet::Router& router() { return manager_->context().router; }
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes) override {}
   std::uint64_t Next() override { return ++draws_ * 0x9e3779b97f4a7c15; }

@@ -64,7 +64,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
       return Finish();
     }
     left_open_ = left_open_ || (end.may_have_run && LeavesOpen(status.code()));
-    if (!signed_in_again_ && members.SignsInAgain(status)) {
+    if (!signed_in_again_ && members.ReauthenticateIfExpired(status)) {
       signed_in_again_ = true;
       return members.Wait(this);
     }

@@ -171,7 +171,7 @@ void Members::OnSignedIn(std::uint64_t link, const Status& end, std::string_view
   }
 }
 
-bool Members::SignsInAgain(const Status& refusal) {
+bool Members::ReauthenticateIfExpired(const Status& refusal) {
   const bool old = refusal.message() == "etcdserver: invalid auth token" ||
                    refusal.message() == "etcdserver: revision of auth store is old";
   if (!old || user_.empty()) return false;

@@ -60,7 +60,7 @@ class Members {
   // The same for one that may be silent: if it is, its open calls end, and go elsewhere.
   void Suspect(std::uint64_t link);
   // Whether `refusal` is of the token that calls are made with: then there will be another, for who waits.
-  bool SignsInAgain(const Status& refusal);
+  bool ReauthenticateIfExpired(const Status& refusal);
   // Why no member is connected.
   const Status& failure() const { return failure_; }
 

@@ -74,7 +74,7 @@ class RunningWatch final : public Client::Core::Operation, public net::ClientCal
     }
     // The server quotes its refusal: "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
     const std::string reason = news.reason.substr(std::min(news.reason.find("etcdserver: "), news.reason.size()));
-    if (!signed_in_again_ && core().members().SignsInAgain({StatusCode::kUnauthenticated, reason})) {
+    if (!signed_in_again_ && core().members().ReauthenticateIfExpired({StatusCode::kUnauthenticated, reason})) {
       signed_in_again_ = true;
       return call_->Cancel();  // and from OnDone to the next try
     }
@@ -86,10 +86,10 @@ class RunningWatch final : public Client::Core::Operation, public net::ClientCal
     call_ = nullptr;
     if (ended()) return Gone();
     Members& members = core().members();
-    const bool signs_in = !signed_in_again_ && members.SignsInAgain(end.status);
-    signed_in_again_ = signed_in_again_ || signs_in;
-    if (!signs_in && IsFinal(end.status.code())) return OnRefused(end.status);
-    if (!signs_in && end.status.code() != StatusCode::kCancelled) members.Leave(link_);
+    const bool reauthenticating = !signed_in_again_ && members.ReauthenticateIfExpired(end.status);
+    signed_in_again_ = signed_in_again_ || reauthenticating;
+    if (!reauthenticating && IsFinal(end.status.code())) return OnRefused(end.status);
+    if (!reauthenticating && end.status.code() != StatusCode::kCancelled) members.Leave(link_);
     members.Wait(this);
   }
 

@@ -19,7 +19,7 @@ std::string Title(const Check& check) {
 }
 
 void Results::Add(Packed record) {
-  bytes_ += record.bytes.size() + kBytesAroundResult;
+  bytes_ += record.bytes.size() + kResultOverheadBytes;
   outcome_.results.push_back(std::move(record));
 }
 

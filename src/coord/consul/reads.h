@@ -12,7 +12,7 @@
 namespace quorate::coord::consul {
 
 inline constexpr std::uint64_t kResultBytesMax = 64 << 20;
-inline constexpr std::uint64_t kBytesAroundResult = 100;
+inline constexpr std::uint64_t kResultOverheadBytes = 100;
 
 inline Status Declined(std::string text) {
   return {StatusCode::kAborted, std::move(text)};

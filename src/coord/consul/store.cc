@@ -12,7 +12,7 @@
 namespace quorate::coord::consul {
 namespace {
 
-constexpr std::uint64_t kBytesAroundRow = 200;
+constexpr std::uint64_t kRowOverheadBytes = 200;
 
 struct Link {
   By by;
@@ -97,7 +97,7 @@ const Handling* HandlingOf(RecordKind kind) {
 }
 
 std::uint64_t BytesOfRow(std::string_view key, std::string_view row) {
-  return row.empty() ? 0 : key.size() + row.size() + kBytesAroundRow;
+  return row.empty() ? 0 : key.size() + row.size() + kRowOverheadBytes;
 }
 
 }  // namespace

@@ -31,38 +31,38 @@ class FencingTest : public LockFixture {
             {Write()},
             {}};
   }
-  void ExpectDoors(const Envelope& envelope, Reason reason) {
+  void ExpectOnAllWritePaths(const Envelope& envelope, Reason reason) {
     const TxnRequest nested{{}, {Write("free"), std::make_shared<const TxnRequest>(TxnRequest{{}, {Write()}, {}})}, {}};
     const DeleteRangeRequest all{std::string(1, '\0'), std::string(1, '\0')};
-    for (const CommandBody& door : std::vector<CommandBody>{Write(), DeleteRangeRequest{"g/k", ""}, nested,
+    for (const CommandBody& command : std::vector<CommandBody>{Write(), DeleteRangeRequest{"g/k", ""}, nested,
                                                             TxnRequest{{}, {all}, {}}, Write(), all}) {
       const Revision before = m_->revision();
-      EXPECT_EQ(Refusal(door, envelope), reason) << door.index();
+      EXPECT_EQ(Refusal(command, envelope), reason) << command.index();
       EXPECT_EQ(m_->revision() == before, reason != Reason::kNone);
     }
   }
 };
 
 TEST_F(FencingTest, OnlyWhoHoldsNowWrites) {
-  ExpectDoors({}, Reason::kFenced);
+  ExpectOnAllWritePaths({}, Reason::kFenced);
   const Ticket paused = Take("l", 1);
-  ExpectDoors({}, Reason::kFenced);
-  ExpectDoors(Showing(paused.token), Reason::kNone);
-  ExpectDoors(Showing(paused.token, ""), Reason::kNone);
-  ExpectDoors(Showing(Take("other", 1).token, ""), Reason::kFenced);
+  ExpectOnAllWritePaths({}, Reason::kFenced);
+  ExpectOnAllWritePaths(Showing(paused.token), Reason::kNone);
+  ExpectOnAllWritePaths(Showing(paused.token, ""), Reason::kNone);
+  ExpectOnAllWritePaths(Showing(Take("other", 1).token, ""), Reason::kFenced);
   Release(paused);
   m_.Reopen();
-  ExpectDoors(Showing(paused.token), Reason::kFenced);
+  ExpectOnAllWritePaths(Showing(paused.token), Reason::kFenced);
   const Ticket reader = Take("l", 2, LockMode::kShared);
-  ExpectDoors(Showing(reader.token), Reason::kFenced);
+  ExpectOnAllWritePaths(Showing(reader.token), Reason::kFenced);
   Release(reader);
   const Ticket place = Take("l", 2, LockMode::kSemaphore);
-  ExpectDoors(Showing(place.token), Reason::kNone);
+  ExpectOnAllWritePaths(Showing(place.token), Reason::kNone);
   EXPECT_EQ(Do(Write(), Showing(paused.token)).status.message(),
             Numbered("quorate: fenced: lock \"l\" guards \"g/\": token given 3, token current ", place.token));
   Do(RemoveGuard{"l", "g/", "", ""});
-  ExpectDoors({}, Reason::kNone);
-  ExpectDoors(Showing(paused.token), Reason::kFenced);
+  ExpectOnAllWritePaths({}, Reason::kNone);
+  ExpectOnAllWritePaths(Showing(paused.token), Reason::kFenced);
 }
 
 TEST_F(FencingTest, ACompareShowsAToken) {
@@ -157,7 +157,7 @@ TEST_F(FencingTest, WithAuthLocksFollowThePermissionsOnKeys) {
   EXPECT_EQ(Refusal(ReleaseLock{NameOf(anns)}), Reason::kTicketOfAnother);
   EXPECT_EQ(Refusal(LeaseRevokeRequest{1}), Reason::kTicketOfAnother);
   user_ = "root";
-  ExpectDoors(Forced(), Reason::kNone);
+  ExpectOnAllWritePaths(Forced(), Reason::kNone);
   EXPECT_EQ(List().incidents.at(0).user, "root");
   EXPECT_TRUE(Release(anns));
 }

@@ -83,7 +83,7 @@ Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string
   const bool overtakes = QUORATE_BUG(lock_reader_overtakes_writer) && asked.mode == LockMode::kShared;
   const bool at_once = lock == nullptr || ((lock->waiters.empty() || overtakes) && Fits(asked, *lock));
   if (!asked.own_session && !sessions_.Exists(asked.session)) return errors::SessionNotFound(AsSession(asked.session));
-  RETURN_IF_ERROR(CheckRoom(asked, lock));
+  RETURN_IF_ERROR(CheckCapacity(asked, lock));
   if (!at_once && request.no_wait) {
     UseCall(asked.session, asked.call);  // or a copy that comes late would be granted to who has heard "no"
     return TicketState{errors::LockBusy(ticket(*lock->holders.begin())), {}};
@@ -103,7 +103,7 @@ Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string
   return TicketState{{}, Info(kept, now_ns)};
 }
 
-Status Locks::CheckRoom(const Ticket& asked, const Lock* lock) const {
+Status Locks::CheckCapacity(const Ticket& asked, const Lock* lock) const {
   if (tickets_.size() >= limits_.tickets) return errors::LockLimit(limits_.tickets, "holders and waiters of all locks");
   if (lock == nullptr) return {};
   if (lock->waiters.size() >= limits_.waiters) {

@@ -74,7 +74,7 @@ class Locks {
 
  private:
   void Load();
-  Status CheckRoom(const Ticket& asked, const Lock* lock) const;
+  Status CheckCapacity(const Ticket& asked, const Lock* lock) const;
   bool Fits(const Ticket& asked, const Lock& lock) const;
   Status WhyNotToGrant(const Ticket& waiter, std::uint64_t now_ns) const;
   void GrantWaiters(const std::string& name, std::uint64_t now_ns);

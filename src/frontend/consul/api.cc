@@ -81,8 +81,8 @@ class CallHandler final : public net::HttpHandler {
 
 }  // namespace
 
-Api::Api(Options options, Surroundings around)
-    : options_(std::move(options)), group_(std::move(around)), leader_seen_ns_(group_.clock.MonotonicNs()) {
+Api::Api(Options options, ApiContext context)
+    : options_(std::move(options)), group_(std::move(context)), leader_seen_ns_(group_.clock.MonotonicNs()) {
   group_.After(0, [this] { Tick(); });
 }
 

@@ -26,7 +26,7 @@ class Api final : public net::HttpService {
     std::uint64_t requests = 0, denied = 0, failed = 0;
   };
 
-  Api(Options options, Surroundings around);
+  Api(Options options, ApiContext context);
 
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;  // no route

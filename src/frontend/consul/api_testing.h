@@ -23,14 +23,14 @@ struct TestExchange final : net::HttpExchange {
   void Write(std::string) override {}
   void End() override {}
   std::size_t queued_bytes() const override { return 0; }
-  bool HasRoom(net::AnswerSize) const override { return has_room; }
-  void WhenRoom(net::AnswerSize, std::function<void()> start) override { on_room = std::move(start); }
+  bool HasRoom(net::AnswerSize) const override { return has_capacity; }
+  void WhenRoom(net::AnswerSize, std::function<void()> start) override { on_capacity = std::move(start); }
   void Reserve(std::size_t bytes) override { reserved += bytes; }
   std::string peer() const override { return "192.0.2.1:4711"; }
 
-  bool has_room = true;
+  bool has_capacity = true;
   std::size_t reserved = 0;
-  std::function<void()> on_room;
+  std::function<void()> on_capacity;
   std::optional<net::HttpResponse> answer;
   std::unique_ptr<net::HttpHandler> handler;
 };
@@ -91,7 +91,7 @@ class TestApi {
                              member.present,
                              member.executor,
                              member.clock,
-                             member.surroundings.troubles,
+                             member.hooks.troubles,
                              member.guards,
                              member.downloads};
   SteppingClock clock;
@@ -103,7 +103,7 @@ class TestApi {
            .executor = member.executor,
            .clock = clock,
            .random = random,
-           .run_in_background = [this](Lane, std::function<void()> task) { background.push_back(std::move(task)); }}};
+           .run_in_background = [this](RenderQueue, std::function<void()> task) { background.push_back(std::move(task)); }}};
 
  private:
   static Options WithAcls() {

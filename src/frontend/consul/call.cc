@@ -170,7 +170,7 @@ void Call::OnWoken() {
 
 bool Call::ReserveAnswer(std::uint64_t bytes) {
   if (bytes <= net::kLargeAnswerBytes) return true;
-  if (!HasRoom()) {
+  if (!HasCapacity()) {
     exchange_.WhenRoom(net::AnswerSize::kLarge, [again = Later(&Call::Run)] { again({}); });
     return false;
   }
@@ -245,52 +245,52 @@ Status Call::Json(Output& out, int status) {
   return out.full() ? AnswerTooLarge() : Send(status, kJsonType, out.Take());
 }
 
-Status Call::RenderJson(Renderer render, Lane lane, Rendered then) {
-  if (!request.Has("pretty")) return Render(std::move(render), lane, std::move(then));
+Status Call::RenderJson(Renderer render, RenderQueue queue, Rendered then) {
+  if (!request.Has("pretty")) return Render(std::move(render), queue, std::move(then));
   const auto indented = [render = std::make_shared<Renderer>(std::move(render))](Output& out) {
     RETURN_IF_ERROR((*render)(out));
     out.Indent();
     return Status();
   };
-  return Render(indented, lane, std::move(then));
+  return Render(indented, queue, std::move(then));
 }
 
-Status Call::Render(Renderer render, Lane lane, Rendered then) {
+Status Call::Render(Renderer render, RenderQueue queue, Rendered then) {
   if (!std::exchange(has_turn_, false)) {
     Output out(kLoopBudget);
     RETURN_IF_ERROR(render(out));
     if (!out.full()) return then(*this, out);
-    if (!api.long_reads().IsIdle(lane) || !HasRoom()) {
+    if (!api.long_reads().IsIdle(queue) || !HasCapacity()) {
       if (!wrote_) {
-        AwaitTurn(lane, &Call::RunHandler);
+        AwaitTurn(queue, &Call::RunHandler);
       } else {  // The write must not be repeated. The renderer owns its outcome, and points to no record.
-        AwaitTurn(lane, [render = std::make_shared<Renderer>(std::move(render)), lane, then](Call& same) {
-          return same.Render(std::move(*render), lane, then);
+        AwaitTurn(queue, [render = std::make_shared<Renderer>(std::move(render)), queue, then](Call& same) {
+          return same.Render(std::move(*render), queue, then);
         });
       }
       return {};
     }
   }
   cancelled_ = std::make_shared<std::atomic<bool>>(false);
-  api.long_reads().Start(lane, std::move(render), cancelled_,
+  api.long_reads().Start(queue, std::move(render), cancelled_,
                          [weak = weak_from_this(), then = std::move(then)](const Status& status, Output& out) {
                            const auto call = weak.lock();
                            if (call == nullptr) return;
-                           call->room_checked_ = true;
+                           call->capacity_checked_ = true;
                            call->Finish(!status.ok() ? status : out.full() ? AnswerTooLarge() : then(*call, out));
-                           call->room_checked_ = false;
+                           call->capacity_checked_ = false;
                          });
   return {};
 }
 
 // While the port holds too many unsent answers, a call gives up its turn and queues again when there is space.
-void Call::AwaitTurn(Lane lane, std::function<Status(Call&)> resume) {
-  api.long_reads().Await(lane, [weak = weak_from_this(), lane, resume = std::move(resume)] {
+void Call::AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume) {
+  api.long_reads().Await(queue, [weak = weak_from_this(), queue, resume = std::move(resume)] {
     const auto call = weak.lock();
     if (call == nullptr) return;
-    if (!call->HasRoom()) {
-      return call->exchange_.WhenRoom(net::AnswerSize::kLarge, [weak, lane, resume] {
-        if (const auto same = weak.lock()) same->AwaitTurn(lane, resume);
+    if (!call->HasCapacity()) {
+      return call->exchange_.WhenRoom(net::AnswerSize::kLarge, [weak, queue, resume] {
+        if (const auto same = weak.lock()) same->AwaitTurn(queue, resume);
       });
     }
     call->has_turn_ = true;
@@ -301,7 +301,7 @@ void Call::AwaitTurn(Lane lane, std::function<Status(Call&)> resume) {
 
 // A large answer for which there is no room is not kept, but made again when there is.
 Status Call::Send(int status, const char* type, std::string body) {
-  if (!wrote_ && !room_checked_ && body.size() > net::kLargeAnswerBytes &&
+  if (!wrote_ && !capacity_checked_ && body.size() > net::kLargeAnswerBytes &&
       !exchange_.HasRoom(net::AnswerSize::kLarge)) {
     exchange_.WhenRoom(net::AnswerSize::kLarge, [again = Later(&Call::Run)] { again({}); });
   } else {

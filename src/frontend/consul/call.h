@@ -66,9 +66,9 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
 
   // Runs `render`, in the background if it is expensive (long_reads.h), and passes its output to `then`. Unless the
   // call has written, the handler may instead run again from its beginning.
-  Status Render(Renderer render, Lane lane, Rendered then);
+  Status Render(Renderer render, RenderQueue queue, Rendered then);
   // Like Render, for JSON. It applies ?pretty, and by default answers with status 200.
-  Status RenderJson(Renderer render, Lane lane = Lane::kPlain, Rendered then = SendJson);
+  Status RenderJson(Renderer render, RenderQueue queue = RenderQueue::kPlain, Rendered then = SendJson);
   static Status SendJson(Call& call, Output& out) { return call.Send(200, kJsonType, out.Take()); }
   // Answers with an array, for which `show(out, item)` writes each item. `show` is subject to the rules of a Renderer.
   template <class Item, class Shower>
@@ -92,8 +92,8 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   Status Run();
   Status RunHandler();
   Status RunConfirmed();
-  bool HasRoom() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
-  void AwaitTurn(Lane lane, std::function<Status(Call&)> resume);
+  bool HasCapacity() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
+  void AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume);
   void Finish(const Status& status);
 
   const Route& route_;
@@ -103,7 +103,7 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   env::TimerId timer_ = 0;
   std::shared_ptr<std::atomic<bool>> cancelled_;  // of its renderer in the background
   bool has_turn_ = false, reserved_ = false;
-  bool room_checked_ = false;  // before the answer was built in the background
+  bool capacity_checked_ = false;  // before the answer was built in the background
   bool cache_hit_ = false, confirmed_ = false, over_ = false, wrote_ = false;
 };
 

@@ -34,10 +34,10 @@ struct Member {
 };
 
 // The queues of long reads (long_reads.h).
-enum class Lane : std::uint8_t { kPlain, kPatterns };
+enum class RenderQueue : std::uint8_t { kPlain, kPatterns };
 
 // All of it outlives the API.
-struct Surroundings {
+struct ApiContext {
   coord::Backend& backend;
   Feed& feed;
   env::Executor& executor;
@@ -46,10 +46,10 @@ struct Surroundings {
   std::function<std::vector<Member>()> members = [] { return std::vector<Member>(); };
   std::function<std::string()> metrics = [] { return std::string(); };  // in Prometheus's format
   // Runs a task on the lane's own thread. The simulator has no threads, and runs the task at once.
-  std::function<void(Lane, std::function<void()>)> run_in_background = [](Lane, const auto& task) { task(); };
+  std::function<void(RenderQueue, std::function<void()>)> run_in_background = [](RenderQueue, const auto& task) { task(); };
 };
 
-class Group : public Surroundings {
+class Group : public ApiContext {
  public:
   struct View {
     ReplicaId self, leader;  // 0: none is known
@@ -58,7 +58,7 @@ class Group : public Surroundings {
   };
   using Done = std::function<void(const Result<Outcome>&)>;
 
-  explicit Group(Surroundings around) : Surroundings(std::move(around)) {}
+  explicit Group(ApiContext context) : ApiContext(std::move(context)) {}
 
   const Store& store() const { return feed.store(); }
   View view() const;

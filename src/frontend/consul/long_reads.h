@@ -35,12 +35,12 @@ class LongReads {
   ~LongReads();
 
   // Returns true if no read runs in the lane or waits for it.
-  bool IsIdle(Lane lane) const;
+  bool IsIdle(RenderQueue queue) const;
   // Calls `turn` later, after all earlier reads of the lane have finished. `turn` may call Start once.
-  void Await(Lane lane, std::function<void()> turn);
+  void Await(RenderQueue queue, std::function<void()> turn);
   // Runs `render` in the background, and then calls `done`. Setting `*cancelled` stops the renderer early.
   // REQUIRES that the lane is idle, or that it is the caller's turn.
-  void Start(Lane lane, Renderer render, std::shared_ptr<const std::atomic<bool>> cancelled, Done done);
+  void Start(RenderQueue queue, Renderer render, std::shared_ptr<const std::atomic<bool>> cancelled, Done done);
 
  private:
   struct Queue {
@@ -49,8 +49,8 @@ class LongReads {
   };
   struct ReturnPath;
 
-  Queue& QueueOf(Lane lane) { return queues_.at(static_cast<std::size_t>(lane)); }
-  void ScheduleNext(Lane lane);
+  Queue& QueueOf(RenderQueue queue) { return queues_.at(static_cast<std::size_t>(queue)); }
+  void ScheduleNext(RenderQueue queue);
 
   Group& group_;
   std::array<Queue, 2> queues_;

@@ -81,11 +81,11 @@ TEST_F(ConsulLongReadTest, ClientsThatLeaveOrHaveNoSpaceDoNotBlockTheLane) {
   const TestExchange& last = Open(kLongList);
   running.handler.reset();
   queued.handler.reset();
-  starved.has_room = false;
+  starved.has_capacity = false;
   world.Settle();
   EXPECT_EQ(Answered(), 1);
-  starved.has_room = true;
-  starved.on_room();
+  starved.has_capacity = true;
+  starved.on_capacity();
   world.Settle();
   EXPECT_TRUE(starved.answer->body == last.answer->body);
 }
@@ -105,14 +105,14 @@ TEST_F(ConsulLongReadTest, TransactionThatWaitsForTheLaneIsAppliedOnce) {
 TEST_F(ConsulLongReadTest, TransactionThatReadsMuchIsProposedOnlyWithSpaceForItsAnswer) {
   const int proposals = world.member.group.proposals;
   TestExchange txn;
-  txn.has_room = false;
+  txn.has_capacity = false;
   world.Open(&txn, "PUT txn", R"([{"KV":{"Verb":"set","Key":"new"}},{"KV":{"Verb":"get-tree","Key":"big"}}])");
   world.Settle();
   ASSERT_EQ(world.member.group.proposals, proposals);
-  txn.has_room = true;
-  txn.on_room();
+  txn.has_capacity = true;
+  txn.on_capacity();
   EXPECT_GE(txn.reserved, 2'000'000U);
-  txn.has_room = false;  // Its own reservation may have filled the port.
+  txn.has_capacity = false;  // Its own reservation may have filled the port.
   world.Settle();
   ASSERT_TRUE(txn.answer);
   EXPECT_THAT(txn.answer->body, HasSubstr("big/4"));

@@ -9,7 +9,7 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::size_t kRightsKept = 4'096, kRightsBytesKept = 64 << 20;
-constexpr std::size_t kBytesAroundRule = 96;
+constexpr std::size_t kRuleOverheadBytes = 96;
 
 // The greatest name that is not above is the answer, or shows how much shorter the answer is.
 std::optional<Level> LongestPrefix(const std::map<std::string, Level, std::less<>>& levels, std::string_view name) {
@@ -45,7 +45,7 @@ void Rights::Add(const Rule& rule) {
   Levels& levels = rule.prefix && rule.resource < Resource::kAcl ? rules.prefixes : rules.exact;
   const auto [at, is_new] = levels.try_emplace(rule.name, rule.level);
   at->second = std::max(at->second, rule.level);
-  if (is_new) bytes_ += rule.name.size() + kBytesAroundRule;
+  if (is_new) bytes_ += rule.name.size() + kRuleOverheadBytes;
 }
 
 bool Rights::May(Level level, Resource resource, std::string_view name) const {

@@ -33,7 +33,7 @@ Summary Packing::Pack(const Records& records, const net::IpAddress& asker, std::
           .additionals = AppendGlue(records, limit, out)};
 }
 
-void Packing::Choose(const Records& records, const net::IpAddress& asker, std::size_t room) {
+void Packing::Choose(const Records& records, const net::IpAddress& asker, std::size_t free_bytes) {
   const std::vector<Records::Answer>& ring = records.answers;
   const std::optional<net::IpAddress> near = records.near_asker ? asker : records.near;
   auto next = near ? std::ranges::find(ring, near, &Records::Answer::host) : ring.end();
@@ -42,8 +42,8 @@ void Packing::Choose(const Records& records, const net::IpAddress& asker, std::s
   for (chosen_.clear(); chosen_.size() < ring.size(); ++next) {
     if (next == ring.end()) next = ring.begin();
     const std::size_t bytes = kPointerBytes + next->body.size();
-    if (bytes > room) break;
-    room -= bytes;
+    if (bytes > free_bytes) break;
+    free_bytes -= bytes;
     chosen_.push_back(&*next);
   }
   shuffled_ = chosen_;

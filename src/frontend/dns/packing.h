@@ -25,7 +25,7 @@ class Packing {
   Summary Pack(const Records& records, const net::IpAddress& asker, std::size_t limit, std::string* out);
 
  private:
-  void Choose(const Records& records, const net::IpAddress& asker, std::size_t room);
+  void Choose(const Records& records, const net::IpAddress& asker, std::size_t free_bytes);
   std::size_t AppendGlue(const Records& records, std::size_t limit, std::string* out);
 
   std::minstd_rand chance_;

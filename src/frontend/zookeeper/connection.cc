@@ -41,7 +41,7 @@ Connection::Connection(Service& service, ConnectionId id, std::string peer, std:
       peer_(std::move(peer)),
       address_(std::move(address)),
       wake_(std::move(wake)),
-      heard_ns_(service.around_.clock.MonotonicNs()),
+      heard_ns_(service.context_.clock.MonotonicNs()),
       identity_(service.options_) {
   identity_.Add({"ip", address_});
   traffic_.opened_ns = heard_ns_;
@@ -96,7 +96,7 @@ bool Connection::TakeWord(std::string_view sent) {
 
 bool Connection::TakeFrame(std::string_view frame) {
   if (state_ == State::kWaiting || awaits_turn_ || output().size() >= kOutputFullBytes) return false;
-  heard_ns_ = service_.around_.clock.MonotonicNs();
+  heard_ns_ = service_.context_.clock.MonotonicNs();
   if (state_ == State::kNew) {
     TakeHello(frame);
     return true;
@@ -116,7 +116,7 @@ bool Connection::TakeFrame(std::string_view frame) {
 
 bool Connection::TakeRead(const Request& request, std::string_view body) {
   if (queue_.empty() || QUORATE_BUG(zk_read_overtakes_write)) return AnswerOrWait(request, body);
-  if (queued_reads_ == kQueuedReadsMax || !HasRoom()) return false;
+  if (queued_reads_ == kQueuedReadsMax || !HasQueueCapacity()) return false;
   if (!long_read_queued_)
     long_read_queued_ = large_write_queued_ ? ReadsData(request.op) : IsLongRead(asker(), request.op, body);
   Enqueue({.request = request, .bytes = body.size(), .body = std::string(body)});
@@ -124,7 +124,7 @@ bool Connection::TakeRead(const Request& request, std::string_view body) {
 }
 
 bool Connection::TakeWrite(const Request& request, std::string_view body) {
-  if (long_read_queued_ || !HasRoom()) return false;
+  if (long_read_queued_ || !HasQueueCapacity()) return false;
   std::optional<ParsedWrite> write = ParseWrite(request.op, body, identity_, service_.options_);
   if (!write || read_only_) {
     if (queue_.empty()) Reply(request, read_only_ ? Code::kNotReadOnly : Code::kMarshalling);
@@ -138,7 +138,7 @@ bool Connection::TakeWrite(const Request& request, std::string_view body) {
 }
 
 // Long pipelines get only half of the room, so that they keep nobody's first write waiting.
-bool Connection::HasRoom() {
+bool Connection::HasQueueCapacity() {
   const std::uint64_t most = service_.options_.writing_bytes_max;
   if (!queue_.empty()) return queue_.size() < kQueuedMax && service_.writing_bytes_ < most / 2;
   if (service_.writing_bytes_ < most) return true;
@@ -167,7 +167,7 @@ void Connection::Propose(Queued queued, coord::CommandBody body) {
   command.envelope.session = session_;
   command.envelope.sequence = queued.sequence = ++sequence_;
   Enqueue(std::move(queued));
-  service_.around_.backend.Propose({.who = coord::ServerIdentity()}, std::move(command),
+  service_.context_.backend.Propose({.who = coord::ServerIdentity()}, std::move(command),
                                    [self = shared_from_this()](const Result<coord::CommandOutcome>& outcome) {
                                      if (!outcome.ok()) self->Close("a write failed: " + outcome.status().message());
                                    });
@@ -235,7 +235,7 @@ void Connection::ResumeReading() {
 }
 
 Asker Connection::asker() {
-  return {service_.options_, service_.around_.feed.tree(), service_.watches_, id_, session_, identity_};
+  return {service_.options_, service_.context_.feed.tree(), service_.watches_, id_, session_, identity_};
 }
 
 bool Connection::Answer(const Request& request, std::string_view body, bool may_be_long) {
@@ -282,7 +282,7 @@ std::size_t Connection::BeginReply(const Request& request) {
   const std::size_t frame = out.Later();
   // These come before a client has set its watches again, by the last zxid that it has seen.
   const bool early = request.op == Op::kAuth || request.op == Op::kSasl;
-  traffic_.zxid = request.op == Op::kError ? -1 : service_.around_.feed.revision();
+  traffic_.zxid = request.op == Op::kError ? -1 : service_.context_.feed.revision();
   out.Int(request.op == Op::kPing ? kPingXid : request.xid).Long(early ? 0 : traffic_.zxid).Int(Code::kOk);
   return frame;
 }
@@ -296,7 +296,7 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
   }
   traffic_.op = request.op;
   if (request.xid >= 0) traffic_.xid = request.xid;
-  traffic_.answered_ns = service_.around_.clock.MonotonicNs();
+  traffic_.answered_ns = service_.context_.clock.MonotonicNs();
   PortTraffic& all = service_.traffic_;
   for (Spread* times : {&traffic_.latency_ns, &all.latency_ns, IsWrite(request.op) ? &all.write_ns : &all.read_ns}) {
     times->Add(traffic_.answered_ns - request.came_ns);
@@ -325,7 +325,7 @@ void Connection::Sent(std::size_t bytes) {
   if (sent_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
   if (output_.empty()) Empty(&output_);
   CountBuffers();
-  if (closed()) heard_ns_ = service_.around_.clock.MonotonicNs();
+  if (closed()) heard_ns_ = service_.context_.clock.MonotonicNs();
   if (!stalled_) return;
   KeepAlive();
   wake_();
@@ -333,7 +333,7 @@ void Connection::Sent(std::size_t bytes) {
 
 void Connection::KeepAlive() {
   if (closed()) return;
-  heard_ns_ = service_.around_.clock.MonotonicNs();
+  heard_ns_ = service_.context_.clock.MonotonicNs();
   Touch();
 }
 
@@ -352,7 +352,7 @@ void Connection::Close(std::string_view why) {
   if (!why.empty()) service_.Complain(peer_, why);
   state_ = State::kClosed;
   stalled_ = false;
-  heard_ns_ = service_.around_.clock.MonotonicNs();
+  heard_ns_ = service_.context_.clock.MonotonicNs();
   while (!queue_.empty()) Dequeue();
   if (!QUORATE_BUG(zk_watches_outlive_connection)) service_.watches_.data.RemoveAll(id_);
   service_.watches_.children.RemoveAll(id_);

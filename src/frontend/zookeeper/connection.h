@@ -97,7 +97,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool TakeFrame(std::string_view frame);
   bool TakeRead(const Request& request, std::string_view body);
   bool TakeWrite(const Request& request, std::string_view body);
-  bool HasRoom();
+  bool HasQueueCapacity();
   void Enqueue(Queued queued);
   Queued Dequeue();
   void Propose(Queued queued, coord::CommandBody body);

@@ -60,16 +60,16 @@ void Connection::TakeHello(std::string_view frame) {
 
 // Nobody is told "expired" by a member that may merely be behind.
 void Connection::Greet(const Hello& hello, bool current) {
-  const Service::Surroundings& around = service_.around_;
-  const bool behind = hello.seen > around.feed.revision();
-  if (QUORATE_BUG(zk_member_behind_serves) && behind && around.feed.LastSequence(session_)) return Welcome(hello);
-  if (QUORATE_BUG(zk_member_behind_says_expired) && session_ && !around.feed.LastSequence(session_))
+  const Service::Context& context = service_.context_;
+  const bool behind = hello.seen > context.feed.revision();
+  if (QUORATE_BUG(zk_member_behind_serves) && behind && context.feed.LastSequence(session_)) return Welcome(hello);
+  if (QUORATE_BUG(zk_member_behind_says_expired) && session_ && !context.feed.LastSequence(session_))
     return TellExpired(hello);
-  if (QUORATE_BUG(zk_expired_session_replaced) && current && !around.feed.LastSequence(session_)) session_ = {};
-  if (behind || (session_ && !HasPassword(around.feed.tree(), session_, hello.password))) {
-    if (read_only_ || around.feed.tree().importing()) return Close();
+  if (QUORATE_BUG(zk_expired_session_replaced) && current && !context.feed.LastSequence(session_)) session_ = {};
+  if (behind || (session_ && !HasPassword(context.feed.tree(), session_, hello.password))) {
+    if (read_only_ || context.feed.tree().importing()) return Close();
     if (current) return behind ? Close("it has seen a higher zxid than this cluster has") : TellExpired(hello);
-    return around.backend.ReadBarrier(
+    return context.backend.ReadBarrier(
         {}, Await([this, hello](const Status& passed) { passed.ok() ? Greet(hello, true) : Close(); }));
   }
   Hello granted = hello;
@@ -77,9 +77,9 @@ void Connection::Greet(const Hello& hello, bool current) {
   if (session_) {
     ++service_.traffic_.sessions_resumed;
   } else {
-    session_ = SessionId((service_.options_.server_id & 0x7f) << 56 | around.random.Next() >> 8 | 1);
+    session_ = SessionId((service_.options_.server_id & 0x7f) << 56 | context.random.Next() >> 8 | 1);
     Writer password;
-    while (password.size() < kPasswordBytes) password.Put64(around.random.Next());
+    while (password.size() < kPasswordBytes) password.Put64(context.random.Next());
     granted.password = password.str();
     body = coord::OpenZnodeSession{session_, timeout_ms_, granted.password};
     if (!read_only_ && !service_.AdmitSession(session_, address_)) {
@@ -88,7 +88,7 @@ void Connection::Greet(const Hello& hello, bool current) {
   }
   if (read_only_) return Welcome(granted);
   auto attached = Await([this, granted](const auto& outcome) { OnAttached(granted, outcome); });
-  around.backend.Propose({}, {{}, std::move(body)},
+  context.backend.Propose({}, {{}, std::move(body)},
                          [&service = service_, alive = std::weak_ptr(service_.alive_), session = session_,
                           attached = std::move(attached)](const Result<coord::CommandOutcome>& outcome) {
                            if (!alive.expired()) service.ForgetSessionIfEnded(session);  // or never began
@@ -104,7 +104,7 @@ void Connection::OnAttached(const Hello& hello, const Result<coord::CommandOutco
   }
   if (!status.ok()) return Close("it got no session: " + status.message());
   sequence_ = std::get<coord::ZnodeSessionAttached>(outcome->body).sequence;
-  if (service_.around_.feed.LastSequence(session_) != sequence_) return Close();  // it has moved on in the same turn
+  if (service_.context_.feed.LastSequence(session_) != sequence_) return Close();  // it has moved on in the same turn
   attached_ = true;
   service_.by_session_[session_.value] = this;
   Welcome(hello);
@@ -196,7 +196,7 @@ void Connection::Sync(const Request& request, JuteReader in) {
       return Code::kOk;
     });
   });
-  coord::Backend& backend = service_.around_.backend;
+  coord::Backend& backend = service_.context_.backend;
   if (QUORATE_BUG(zk_sync_without_quorum) && backend.cluster().leader == backend.cluster().self)
     return answer(Status());
   backend.ReadBarrier({}, std::move(answer));
@@ -204,7 +204,7 @@ void Connection::Sync(const Request& request, JuteReader in) {
 
 void Connection::Reconfigure(const Request& request, JuteReader in) {
   using Text = std::optional<std::string>;
-  const coord::ZnodeTree& tree = service_.around_.feed.tree();
+  const coord::ZnodeTree& tree = service_.context_.feed.tree();
   const std::optional<coord::Znode> config = tree.Find(coord::kConfigZnode);
   const bool allowed = config && tree.AclOf(*config)->Allows(identity_.caller(), coord::AclEntry::kWrite);
   Reconfiguration asked{Text(in.Buffer()), Text(in.Buffer()), Text(in.Buffer()), in.Long(), allowed};
@@ -212,7 +212,7 @@ void Connection::Reconfigure(const Request& request, JuteReader in) {
   if (!service_.hooks_.reconfigure) return Reply(request, Code::kReconfigDisabled);
   service_.hooks_.reconfigure(std::move(asked), Await([this, request](std::optional<Code> code) {
                                 if (!code) return Close("the outcome of its reconfig is unknown");
-                                const coord::ZnodeTree& now = service_.around_.feed.tree();
+                                const coord::ZnodeTree& now = service_.context_.feed.tree();
                                 const coord::Znode node = now.Find(coord::kConfigZnode).value_or(coord::Znode());
                                 Reply(request, [&, known = *code](JuteWriter* out) {
                                   out->Buffer(node.data).Stat(now.StatOf(coord::kConfigZnode, node));

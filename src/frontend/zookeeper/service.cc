@@ -31,26 +31,26 @@ bool Reached(std::uint64_t count, std::uint64_t limit) {
 
 }  // namespace
 
-Service::Service(Options options, Hooks hooks, const Surroundings& around)
+Service::Service(Options options, Hooks hooks, const Context& context)
     : options_(std::move(options)),
       hooks_(std::move(hooks)),
-      around_(around),
-      renewals_(around.backend, around.executor, around.clock,
+      context_(context),
+      renewals_(context.backend, context.executor, context.clock,
                 [this](ConnectionId id) {
                   if (const auto connection = Find(id)) connection->Close("its session could not be renewed in time");
                 }),
-      reads_(around.executor, options_.buffered_bytes_max / kShareOfLongAnswers,
+      reads_(context.executor, options_.buffered_bytes_max / kShareOfLongAnswers,
              [this](ConnectionId id) {
                if (const auto connection = Find(id)) connection->ResumeReading();
              }),
-      serves_until_ns_(around.clock.MonotonicNs() + options_.leaderless_ns) {
-  around_.feed.Listen(this);
+      serves_until_ns_(context.clock.MonotonicNs() + options_.leaderless_ns) {
+  context_.feed.Listen(this);
   Tick();
 }
 
 Service::~Service() {
-  around_.feed.Listen(nullptr);
-  around_.executor.Cancel(timer_);
+  context_.feed.Listen(nullptr);
+  context_.executor.Cancel(timer_);
   for (const auto& [id, connection] : Connections(connections_)) connection->Drop();
 }
 
@@ -127,13 +127,13 @@ void Service::Tick() {
   TendWaitingReads();
   if (ticks_++ % kTicksOfSweep == 0) {
     complaints_left_ = kComplaintsOfSweep;
-    const std::uint64_t now_ns = around_.clock.MonotonicNs();
+    const std::uint64_t now_ns = context_.clock.MonotonicNs();
     for (auto at = connections_.begin(); at != connections_.end();) {
       Connection& connection = *at++->second;
       if (connection.IsOverdue(now_ns)) connection.Drop();
     }
   }
-  timer_ = around_.executor.After(kServiceTickNs, [this] { Tick(); });
+  timer_ = context_.executor.After(kServiceTickNs, [this] { Tick(); });
 }
 
 void Service::TendWaitingReads() {
@@ -150,11 +150,11 @@ void Service::TendWaitingReads() {
 }
 
 void Service::FindMode() {
-  const std::uint64_t now_ns = around_.clock.MonotonicNs();
-  if (around_.backend.cluster().leader) serves_until_ns_ = now_ns + options_.leaderless_ns;
+  const std::uint64_t now_ns = context_.clock.MonotonicNs();
+  if (context_.backend.cluster().leader) serves_until_ns_ = now_ns + options_.leaderless_ns;
   Mode mode = options_.read_only_mode ? Mode::kReadOnly : Mode::kDown;
   if (now_ns <= serves_until_ns_) mode = Mode::kServing;
-  if (around_.feed.tree().importing()) mode = Mode::kDown;
+  if (context_.feed.tree().importing()) mode = Mode::kDown;
   if (std::exchange(mode_, mode) == mode) return;
   for (const auto& [id, connection] : connections_) {
     if (connection->session()) connection->Close();
@@ -164,7 +164,7 @@ void Service::FindMode() {
 // ---- limits
 
 bool Service::AdmitSession(SessionId session, const std::string& address) {
-  if (Reached(std::max(around_.feed.tree().sessions().size(), opened_from_.size()), options_.sessions_max) ||
+  if (Reached(std::max(context_.feed.tree().sessions().size(), opened_from_.size()), options_.sessions_max) ||
       Reached(sessions_from_[address], options_.sessions_per_address_max)) {
     return false;
   }
@@ -174,7 +174,7 @@ bool Service::AdmitSession(SessionId session, const std::string& address) {
 
 void Service::ForgetSessionIfEnded(SessionId session) {
   const auto opened = opened_from_.find(session);
-  if (opened == opened_from_.end() || around_.feed.tree().sessions().contains(session)) return;
+  if (opened == opened_from_.end() || context_.feed.tree().sessions().contains(session)) return;
   if (--sessions_from_[opened->second] == 0) sessions_from_.erase(opened->second);
   opened_from_.erase(opened);
 }

@@ -27,7 +27,7 @@ namespace quorate::frontend::zookeeper {
 class Service final : private coord::ZnodeListener {
  public:
   enum class Mode : std::uint8_t { kServing, kReadOnly, kDown };
-  struct Surroundings {
+  struct Context {
     coord::Backend& backend;
     coord::ZnodeFeed& feed;
     env::Executor& executor;
@@ -36,7 +36,7 @@ class Service final : private coord::ZnodeListener {
   };
   using Connections = std::map<ConnectionId, std::shared_ptr<Connection>>;
 
-  Service(Options options, Hooks hooks, const Surroundings& around);
+  Service(Options options, Hooks hooks, const Context& context);
   ~Service() override;  // drops every connection
 
   // `peer` is "HOST:PORT". Null: a limit is reached.
@@ -74,7 +74,7 @@ class Service final : private coord::ZnodeListener {
 
   const Options options_;
   const Hooks hooks_;
-  const Surroundings around_;
+  const Context context_;
   Renewals renewals_;
   ReadScheduler reads_;
   Mode mode_ = Mode::kDown;

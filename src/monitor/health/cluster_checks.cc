@@ -36,19 +36,19 @@ void CheckData(const Picture& picture, Findings* out) {
   const auto near = [quota](std::int64_t bytes) { return quota > 0 && 100 * bytes >= kQuotaNearPercent * quota; };
   const std::string taken =
       Say("the keyspace has ", SayBytes(best.size_bytes), quota > 0 ? Say(" of ", SayBytes(quota)) : "");
-  std::vector<Remedy> room;
+  std::vector<Remedy> fixes;
   if (near(best.in_use_bytes)) {
-    room.push_back(
+    fixes.push_back(
         {"Raise --quota-backend-bytes on every member; or delete keys and ask again", "quorate del --prefix PREFIX"});
   } else if (best.compact_revision < best.revision && best.size_bytes > best.in_use_bytes) {
-    room.push_back(CompactRemedy(best));
+    fixes.push_back(CompactRemedy(best));
   }
   if (best.alarm_no_space) {
-    room.push_back({"When there is room, end the alarm", "quorate alarm disarm"});
-    out->push_back({Severity::kCritical, Check::kAlarm, "", Say("the alarm NOSPACE refuses writes: ", taken), room});
+    fixes.push_back({"When there is room, end the alarm", "quorate alarm disarm"});
+    out->push_back({Severity::kCritical, Check::kAlarm, "", Say("the alarm NOSPACE refuses writes: ", taken), fixes});
   } else if (near(best.size_bytes)) {
     out->push_back(
-        {Severity::kWarning, Check::kQuota, "", Say("the quota is near, at which writes are refused: ", taken), room});
+        {Severity::kWarning, Check::kQuota, "", Say("the quota is near, at which writes are refused: ", taken), fixes});
   }
   if (best.alarm_corrupt) {
     out->push_back({Severity::kCritical,

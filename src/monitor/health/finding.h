@@ -34,7 +34,7 @@ enum class Check : std::uint8_t {
   kUnreachable,
   kSlowDisk,
   kBehind,
-  kRoom,
+  kDiskSpace,
   kQuota,
   kCompaction,
   kSpaces,

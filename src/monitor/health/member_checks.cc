@@ -6,8 +6,8 @@
 namespace quorate::server::health {
 namespace {
 
-constexpr std::int64_t kNoRoomBytes = 16 << 20;    // not for one more file of the log
-constexpr std::int64_t kLogRoomBytes = 512 << 20;  // the log, with what it keeps for a member that is behind
+constexpr std::int64_t kDiskFullBytes = 16 << 20;    // not for one more file of the log
+constexpr std::int64_t kLogReserveBytes = 512 << 20;  // the log, with what it keeps for a member that is behind
 constexpr std::int64_t kSlowSyncUs = 50'000;
 constexpr std::int64_t kSyncsToTell = 5;  // one slow sync makes no slow disk
 constexpr std::int64_t kHangingSyncMs = 5'000;
@@ -15,15 +15,15 @@ constexpr std::int64_t kBehindSeconds = 10;
 constexpr std::int64_t kRenewSeconds = 21 * kSecondsPerDay;  // programs that renew do so 30 days before the end
 constexpr std::int64_t kOpenFilesMin = 4096;
 
-void CheckRoom(const Vitals& member, Findings* out) {
-  const Room& disk = member.disk;
+void CheckDiskSpace(const Vitals& member, Findings* out) {
+  const DiskSpace& disk = member.disk;
   const bool known = disk.size_bytes > 0;
-  const std::int64_t wanted = kLogRoomBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
+  const std::int64_t wanted = kLogReserveBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
   const std::string left = Say(SayBytes(disk.free_bytes), " of ", SayBytes(disk.size_bytes), " are free");
   const Remedy free{
       "Delete other files on that disk or enlarge it, never files of the data directory; no restart is needed",
       Say("df -h ", ShellWord(member.data_dir))};
-  if (member.disk_full || (known && disk.free_bytes < kNoRoomBytes)) {
+  if (member.disk_full || (known && disk.free_bytes < kDiskFullBytes)) {
     Finding found{
         Severity::kCritical,
         Check::kDiskFull,
@@ -38,7 +38,7 @@ void CheckRoom(const Vitals& member, Findings* out) {
     out->push_back(std::move(found));
   } else if (known && disk.free_bytes < wanted) {
     out->push_back({Severity::kWarning,
-                    Check::kRoom,
+                    Check::kDiskSpace,
                     member.name,
                     Say(member.name, " has little room: ", left, ", log and snapshots may need ", SayBytes(wanted)),
                     {free}});
@@ -139,7 +139,7 @@ void CheckPorts(const Vitals& member, Findings* out) {
 }  // namespace
 
 void CheckMember(const Vitals& member, Findings* out) {
-  CheckRoom(member, out);
+  CheckDiskSpace(member, out);
   CheckPace(member, out);
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);
   CheckDescriptors(member, out);

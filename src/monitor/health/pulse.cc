@@ -60,7 +60,7 @@ struct Pulse::Surveyor {
     known = next;
   }
   void Survey() {
-    next.disk = RoomAt(next.data_dir);
+    next.disk = DiskSpaceAt(next.data_dir);
     next.certificates = certificates.Look();
     if (!next.set_aside.empty()) next.set_aside = SetAsideIn(next.data_dir);  // only a start makes one
   }

@@ -55,7 +55,7 @@ std::string MachineMark() {
   return std::to_string(Crc32c(mark));
 }
 
-Room RoomAt(const std::string& path) {
+DiskSpace DiskSpaceAt(const std::string& path) {
   std::error_code error;
   const std::filesystem::space_info space = std::filesystem::space(path, error);
   if (error) return {};

@@ -15,7 +15,7 @@ namespace quorate::server::health {
 
 // The same in all containers of a machine, and says nothing else of it.
 std::string MachineMark();
-Room RoomAt(const std::string& path);
+DiskSpace DiskSpaceAt(const std::string& path);
 // A folder of node/directory/set_aside.h; empty: none.
 std::string SetAsideIn(const std::string& data_dir);
 

@@ -56,7 +56,7 @@ void EachField(Of<AccessReport> auto& of, auto visit) {
   visit("spaces", of.spaces);
 }
 
-void EachField(Of<Room> auto& of, auto visit) {
+void EachField(Of<DiskSpace> auto& of, auto visit) {
   visit("free_bytes", of.free_bytes);
   visit("size_bytes", of.size_bytes);
 }

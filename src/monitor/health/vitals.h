@@ -40,7 +40,7 @@ struct Certificate {
   std::string trouble;    // why the file cannot be used; then there is no end
 };
 
-struct Room {
+struct DiskSpace {
   std::int64_t free_bytes = 0;
   std::int64_t size_bytes = 0;  // 0: not known
 };
@@ -96,7 +96,7 @@ struct Vitals {
   std::string recovery_problem;                // why --databases has no effect on this member
   std::vector<std::string> database_problems;  // "NAME: problem", as recovery reports them
 
-  Room disk;
+  DiskSpace disk;
   bool disk_full = false;  // writes are refused
   std::int64_t syncs = 0;  // of the log, in the last minute
   std::int64_t sync_mean_us = 0;

@@ -73,7 +73,7 @@ void LeaderLog::SeeLeader(std::uint64_t now_ns, const View& view, std::vector<Li
   if (!view.leader || (!over && view.leader == leader_ && view.ballot == ballot_)) return;
   leader_ = view.leader;
   ballot_ = view.ballot;
-  lines->push_back({false, (leader_ == self_ ? "this member" : surroundings_.name(leader_)) + " leads (term " +
+  lines->push_back({false, (leader_ == self_ ? "this member" : hooks_.name(leader_)) + " leads (term " +
                                std::to_string(ballot_.number) + ")" +
                                (over ? ", after " + leaderless_.length() + " without a leader" : "")});
 }
@@ -82,7 +82,7 @@ void LeaderLog::SeeLeader(std::uint64_t now_ns, const View& view, std::vector<Li
 std::string LeaderLog::Silence() const {
   std::vector<std::string> names;
   std::vector<std::string> reasons;
-  for (const auto& [name, why] : surroundings_.silent()) {
+  for (const auto& [name, why] : hooks_.silent()) {
     names.push_back(name);
     if (!why.empty()) reasons.push_back(std::string(name).append(": ").append(why));
   }
@@ -95,7 +95,7 @@ std::string LeaderLog::Summary(const View& view) const {
   if (!view.leader) return "waits for a leader: " + Silence();
   if (view.without_state) return "waits for a snapshot of the state from the leader";
   const std::string role = view.learner ? "serves as a learner; " : "serves; ";
-  return role + (view.leader == self_ ? "this member" : surroundings_.name(view.leader)) + " leads";
+  return role + (view.leader == self_ ? "this member" : hooks_.name(view.leader)) + " leads";
 }
 
 }  // namespace quorate::server

@@ -19,7 +19,7 @@ namespace quorate::server {
 
 class LeaderLog {
  public:
-  struct Surroundings {
+  struct Hooks {
     std::function<std::string(ReplicaId)> name;
     struct Silent {
       std::string name;
@@ -39,7 +39,7 @@ class LeaderLog {
     std::string text;
   };
 
-  LeaderLog(ReplicaId self, Surroundings surroundings) : self_(self), surroundings_(std::move(surroundings)) {}
+  LeaderLog(ReplicaId self, Hooks hooks) : self_(self), hooks_(std::move(hooks)) {}
 
   // The lines that are due, seldom any.
   std::vector<Line> See(std::uint64_t now_ns, const View& view);
@@ -65,7 +65,7 @@ class LeaderLog {
   std::string Silence() const;
 
   const ReplicaId self_;
-  const Surroundings surroundings_;
+  const Hooks hooks_;
   Trouble leaderless_;
   Trouble without_state_;
   Trouble behind_;

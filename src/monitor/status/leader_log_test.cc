@@ -29,7 +29,7 @@ class LeaderLogTest : public testing::Test {
     return {.leader = ReplicaId(by), .ballot = {term, ReplicaId(by)}};
   }
 
-  std::vector<LeaderLog::Surroundings::Silent> silent_;
+  std::vector<LeaderLog::Hooks::Silent> silent_;
   LeaderLog log_{kSelf, {[](ReplicaId id) { return "n" + std::to_string(id.value); }, [this] { return silent_; }}};
   std::uint64_t now_ns_ = 0;
 };

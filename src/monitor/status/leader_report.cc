@@ -64,8 +64,8 @@ void LeaderReport::Hear(std::uint64_t now_ns) {
   }
 }
 
-std::vector<LeaderLog::Surroundings::Silent> LeaderReport::Silent() const {
-  std::vector<LeaderLog::Surroundings::Silent> silent;
+std::vector<LeaderLog::Hooks::Silent> LeaderReport::Silent() const {
+  std::vector<LeaderLog::Hooks::Silent> silent;
   const std::map<ReplicaId, env::TcpPeerState> peers = transport_.peers();
   for (const ReplicaId voter : group_.membership().voters) {
     const auto peer = peers.find(voter);

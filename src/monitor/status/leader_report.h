@@ -28,7 +28,7 @@ class LeaderReport {
   LeaderLog::View Now() const;
   std::string NameOf(ReplicaId member) const;
   void Hear(std::uint64_t now_ns);
-  std::vector<LeaderLog::Surroundings::Silent> Silent() const;
+  std::vector<LeaderLog::Hooks::Silent> Silent() const;
 
   const ReplicaId self_;
   const replica::Group& group_;

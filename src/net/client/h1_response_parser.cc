@@ -105,10 +105,10 @@ bool H1ResponseParser::EndHead() {
 
 std::size_t H1ResponseParser::TakeBody(std::string_view input) {
   const std::size_t size = std::min<std::uint64_t>(left_, input.size());
-  const std::size_t room = body_bytes_max_ - reply_.body.size();
-  reply_.body.append(input.substr(0, std::min(size, room)));
+  const std::size_t capacity = body_bytes_max_ - reply_.body.size();
+  reply_.body.append(input.substr(0, std::min(size, capacity)));
   left_ -= size;
-  if (size > room) {
+  if (size > capacity) {
     step_ = Step::kOver;
   } else if (left_ == 0 && step_ == Step::kChunk) {
     step_ = Step::kChunkEnd;

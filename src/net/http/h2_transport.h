@@ -78,7 +78,7 @@ class H2Transport : public StreamEvents, public Flushable, public std::enable_sh
   bool closed() const { return closed_; }
   std::size_t unsent_bytes() const { return pending_.size() - pending_sent_; }
   std::string peer() const { return stream_->peer(); }
-  const Entrance* stream_entrance() const { return stream_->entrance.get(); }
+  const ConnectionOrigin* stream_entrance() const { return stream_->entrance.get(); }
   bool encrypted() const { return stream_->encrypted(); }
   std::string certificate_name() const { return stream_->certificate_name(); }
 

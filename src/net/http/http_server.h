@@ -24,7 +24,7 @@
 
 namespace quorate::net {
 
-struct Entrance;
+struct ConnectionOrigin;
 
 enum class AnswerSize : std::uint8_t { kSmall, kLarge };  // kLarge: perhaps more than kLargeAnswerBytes
 inline constexpr std::size_t kLargeAnswerBytes = 64 * 1024;
@@ -67,7 +67,7 @@ class HttpExchange {
   virtual void WhenRoom(AnswerSize size, std::function<void()> start) = 0;
   virtual void Reserve(std::size_t bytes) = 0;
   virtual std::string peer() const = 0;
-  virtual const Entrance* entrance() const { return nullptr; }
+  virtual const ConnectionOrigin* entrance() const { return nullptr; }
 };
 
 class HttpHandler {

@@ -118,7 +118,7 @@ void H1Exchange::Release() {
   session_.TakeOutput(std::exchange(reserved_, 0));
 }
 
-const Entrance* H1Exchange::entrance() const {
+const ConnectionOrigin* H1Exchange::entrance() const {
   return session_.entrance();
 }
 

@@ -46,7 +46,7 @@ class H1Exchange : public HttpExchange {
   void WhenRoom(AnswerSize size, std::function<void()> start) override;
   void Reserve(std::size_t bytes) override;
   std::string peer() const override;
-  const Entrance* entrance() const override;
+  const ConnectionOrigin* entrance() const override;
 
   void EditHeadersWith(HttpHeaderEdit edit) { edit_headers_ = std::move(edit); }
   void Run(HttpService& service, HttpRequest request);

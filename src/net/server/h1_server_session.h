@@ -55,7 +55,7 @@ class H1ServerSession final : public StreamEvents,
   void Starve() { context_.starve(shared_from_this()); }
   void CountFault() { ++context_.metrics.protocol_errors; }
   std::string peer() const { return stream_->peer(); }
-  const Entrance* entrance() const override { return stream_->entrance.get(); }
+  const ConnectionOrigin* entrance() const override { return stream_->entrance.get(); }
   void Respond(HttpResponse response);  // of HttpService::Handle
 
  private:

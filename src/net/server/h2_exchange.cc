@@ -56,7 +56,7 @@ void H2Exchange::Reserve(std::size_t bytes) {
   call_.Reserve(bytes);
 }
 
-const Entrance* H2Exchange::entrance() const {
+const ConnectionOrigin* H2Exchange::entrance() const {
   return call_.entrance();
 }
 

@@ -33,7 +33,7 @@ class H2Exchange final : public HttpExchange, public CallHandler {
   void WhenRoom(AnswerSize size, std::function<void()> start) override;
   void Reserve(std::size_t bytes) override;
   std::string peer() const override;
-  const Entrance* entrance() const override;
+  const ConnectionOrigin* entrance() const override;
 
   void OnMessage(std::string_view body) override { request_.body.assign(body); }  // the whole of it
   void OnHalfClose() override;

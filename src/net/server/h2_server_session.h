@@ -35,7 +35,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection {
   void Drain() override;
   void Abort() override;
   void AbortIfStuck(std::uint64_t since_ns) override;
-  const Entrance* entrance() const override { return stream_entrance(); }
+  const ConnectionOrigin* entrance() const override { return stream_entrance(); }
 
  private:
   friend class ServerCallImpl;

@@ -67,9 +67,9 @@ class NewConnection final : public StreamEvents,
                         "with --cert-file and --key-file)");
     }
     if (std::string name = stream_->server_name(); !name.empty()) {
-      Entrance named = entrance() == nullptr ? Entrance() : *entrance();
+      ConnectionOrigin named = entrance() == nullptr ? ConnectionOrigin() : *entrance();
       named.server_name = std::move(name);
-      stream_->entrance = std::make_shared<Entrance>(std::move(named));
+      stream_->entrance = std::make_shared<ConnectionOrigin>(std::move(named));
     }
     if (agreed == "h2" || (agreed.empty() && std::string_view(seen_).starts_with(kPreface))) {
       Become(std::make_shared<H2ServerSession>(context_, std::move(stream_)));
@@ -79,7 +79,7 @@ class NewConnection final : public StreamEvents,
   }
   void OnWritable() override {}
   void Drain() override { Abort(); }
-  const Entrance* entrance() const override { return stream_->entrance.get(); }
+  const ConnectionOrigin* entrance() const override { return stream_->entrance.get(); }
   void Abort() override {
     if (stream_ == nullptr) return;
     const auto self = shared_from_this();
@@ -253,15 +253,15 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     });
   }
 
-  std::unique_ptr<Stream> Wrap(Acceptor::Protocol::socket socket, env::TlsContext* tls, Entrance entrance) const {
+  std::unique_ptr<Stream> Wrap(Acceptor::Protocol::socket socket, env::TlsContext* tls, ConnectionOrigin entrance) const {
     std::unique_ptr<Stream> stream = std::make_unique<TcpStream>(context.reactor, std::move(socket));
     if (tls != nullptr) stream = TlsStream::Accept(context.reactor, std::move(stream), *tls);
-    if (entrance.address != nullptr) stream->entrance = std::make_shared<Entrance>(std::move(entrance));
+    if (entrance.address != nullptr) stream->entrance = std::make_shared<ConnectionOrigin>(std::move(entrance));
     return stream;
   }
 
   static void DrainIfRemoved(ServerConnection& connection) {
-    const Entrance* entrance = connection.entrance();
+    const ConnectionOrigin* entrance = connection.entrance();
     if (entrance != nullptr && entrance->address != nullptr && entrance->address->removed) connection.Drain();
   }
 

@@ -103,7 +103,7 @@ class ServerConnection {
   virtual void Abort() = 0;  // at once
   // Closes it when it has taken nothing since `since_ns` of what it is owed.
   virtual void AbortIfStuck(std::uint64_t since_ns) { (void)since_ns; }
-  virtual const Entrance* entrance() const = 0;
+  virtual const ConnectionOrigin* entrance() const = 0;
 };
 
 // Where a connection belongs among the listeners that share its port, by their numbers; 0 accepts.

@@ -118,7 +118,7 @@ std::optional<std::string> ServerCallImpl::metadata(std::string_view lower_case_
   return all;
 }
 
-const Entrance* ServerCallImpl::entrance() const {
+const ConnectionOrigin* ServerCallImpl::entrance() const {
   return session_.entrance();
 }
 

@@ -58,7 +58,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   std::optional<std::string> metadata(std::string_view lower_case_name) const override;
   std::uint64_t deadline_ns() const override { return deadline_ns_; }
   std::string peer() const override;
-  const Entrance* entrance() const override;
+  const ConnectionOrigin* entrance() const override;
   std::string certificate_name() const override;
   void Prefer(std::size_t listener) override { preferred_ = static_cast<std::uint16_t>(listener); }
   // For H2Exchange, before Finish: the answer's head, and bytes of its body.

@@ -23,7 +23,7 @@ Reception::Reception(const ServeConfig& config, host::GroupHost& host, SetBackMe
 std::string Reception::Answer(std::string_view question) {
   if (const std::optional<Claim> claim = DecodeClaim(question)) {
     if (!ComesFrom(config_.token, claim->token)) return EncodeStanding(Standing::kNone);
-    return EncodeStanding(claim->founder ? OfFounder(*claim) : MakeRoom(claim->who));
+    return EncodeStanding(claim->founder ? OfFounder(*claim) : ReplaceLostMember(claim->who));
   }
   if (!host_.present().now()) return {};  // it would tell of a former time
   if (const std::optional<JoinRequest> request = DecodeJoinRequest(question)) {
@@ -58,7 +58,7 @@ Standing Reception::OfFounder(const Claim& claim) const {
   return has_place && known.feature_level >= coord::kMembersLevel ? Standing::kBegun : Standing::kNone;
 }
 
-Standing Reception::MakeRoom(const JoinRequest& who) {
+Standing Reception::ReplaceLostMember(const JoinRequest& who) {
   const JoinHost known = Known(who);
   const bool fits = !who.name.empty() && who.protocol == known.protocol && who.feature_level >= known.feature_level;
   if (!fits || !host_.present().now() || known.feature_level < coord::kMembersLevel) return Standing::kNone;

@@ -31,7 +31,7 @@ class Reception {
  private:
   JoinHost Known(const JoinRequest& asking) const;
   Standing OfFounder(const Claim& claim) const;
-  Standing MakeRoom(const JoinRequest& who);
+  Standing ReplaceLostMember(const JoinRequest& who);
 
   const ServeConfig& config_;
   host::GroupHost& host_;

@@ -20,16 +20,16 @@ constexpr std::size_t kReportBytesAtOnce = 256 << 10;
 
 }  // namespace
 
-CheckRunner::CheckRunner(const Port::Surroundings& around, const frontend::consul::Options& options,
+CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::Options& options,
                          const std::vector<net::IpNetwork>& networks, std::size_t connections_max)
-    : host_(around.host),
-      backend_(around.backend),
+    : host_(context.host),
+      backend_(context.backend),
       calls_(!networks.empty()),
       discreet_(options.acl.enabled),
       sharing_(options.node),
-      schedule_(around.reactor, around.executor, networks, connections_max,
+      schedule_(context.reactor, context.executor, networks, connections_max,
                 [this](const std::string& key) { untold_.insert(key); }),
-      tick_(around.executor) {
+      tick_(context.executor) {
   tick_.Set(kCheckTickNs, [this] { Tick(); });
 }
 

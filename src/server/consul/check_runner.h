@@ -24,7 +24,7 @@ namespace quorate::server::consul {
 
 class CheckRunner {
  public:
-  CheckRunner(const Port::Surroundings& around, const frontend::consul::Options& options,
+  CheckRunner(const Port::Context& context, const frontend::consul::Options& options,
               const std::vector<net::IpNetwork>& networks, std::size_t connections_max);
 
   std::string Metrics() const;

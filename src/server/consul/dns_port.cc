@@ -5,14 +5,14 @@
 
 namespace quorate::server::consul {
 
-DnsPort::DnsPort(const Port::Surroundings& around, const frontend::consul::Options& options,
+DnsPort::DnsPort(const Port::Context& context, const frontend::consul::Options& options,
                  frontend::consul::Authority& authority, env::Pacer& pacer, const frontend::dns::Settings& settings)
-    : reactor_(around.reactor),
+    : reactor_(context.reactor),
       pacer_(pacer),
-      directory_(around.host.machine().consul(), authority,
+      directory_(context.host.machine().consul(), authority,
                  {options.datacenter, options.node, settings.token, settings.only_passing,
-                  [&host = around.host] { return host.present().once(); }}),
-      responder_(settings, directory_, around.random.Next()) {}
+                  [&host = context.host] { return host.present().once(); }}),
+      responder_(settings, directory_, context.random.Next()) {}
 
 Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
   const Result<std::uint16_t> port =

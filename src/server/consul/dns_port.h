@@ -16,7 +16,7 @@ namespace quorate::server::consul {
 
 class DnsPort {
  public:
-  DnsPort(const Port::Surroundings& around, const frontend::consul::Options& options,
+  DnsPort(const Port::Context& context, const frontend::consul::Options& options,
           frontend::consul::Authority& authority, env::Pacer& pacer, const frontend::dns::Settings& settings);
 
   Status Listen(HostPort address, std::size_t connections_max);  // one more with each call

@@ -31,8 +31,8 @@ std::string OwnAddress(const ServeConfig& config, const std::vector<ClientAddres
 }
 
 // The ports of all spaces share one thread for each lane, which starts when it is first needed.
-void RunLongRead(frontend::consul::Lane lane, std::function<void()> task) {
-  if (lane == frontend::consul::Lane::kPatterns) {
+void RunLongRead(frontend::consul::RenderQueue lane, std::function<void()> task) {
+  if (lane == frontend::consul::RenderQueue::kPatterns) {
     static store::WorkPool patterns(1, /*niceness=*/10);
     return patterns.Post(std::move(task));
   }
@@ -42,31 +42,31 @@ void RunLongRead(frontend::consul::Lane lane, std::function<void()> task) {
 
 // Of the port's descriptors.
 struct DescriptorShares {
-  DescriptorShares(const Port::Surroundings& around, bool has_dns)
-      : checks(around.config.consul->check_networks.empty() ? 0 : around.descriptors / 8 + 1),
-        dns(has_dns ? around.descriptors / 32 + 1 : 0),
-        http(around.descriptors - std::min(around.descriptors, checks + dns)) {}
+  DescriptorShares(const Port::Context& context, bool has_dns)
+      : checks(context.config.consul->check_networks.empty() ? 0 : context.descriptors / 8 + 1),
+        dns(has_dns ? context.descriptors / 32 + 1 : 0),
+        http(context.descriptors - std::min(context.descriptors, checks + dns)) {}
   std::size_t checks, dns, http;
 };
 
 class OpenPort final : public Port {
  public:
-  OpenPort(const Surroundings& around, frontend::consul::Options options, const DescriptorShares& shares)
-      : around_(around),
+  OpenPort(const Context& context, frontend::consul::Options options, const DescriptorShares& shares)
+      : context_(context),
         api_(std::move(options),
-             {around.backend, around.host.machine().consul(), around.executor, around.clock, around.random,
+             {context.backend, context.host.machine().consul(), context.executor, context.clock, context.random,
               [this] { return Members(); }, [this] { return Metrics(); }, RunLongRead}),
-        listener_(around.reactor,
+        listener_(context.reactor,
                   {.max_connections = shares.http,
                    .max_unfinished_message_bytes = frontend::consul::kJsonBytesMax,
                    .http1_body_bytes = frontend::consul::kBodyBytesMax},
                   nullptr, &api_),
-        checks_(around, api_.options(), around.config.consul->check_networks, shares.checks) {}
+        checks_(context, api_.options(), context.config.consul->check_networks, shares.checks) {}
   ~OpenPort() override { listener_.Close(); }
 
   Status Listen(const std::vector<ClientAddress>& addresses) {
     if (addresses.empty()) return {};
-    const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", around_.config.etcd_tls);
+    const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", context_.config.etcd_tls);
     if (!tls.ok()) return tls.status();
     for (const ClientAddress& address : addresses) {
       const Status bound = listener_.Bind(address.at.host, address.at.port, address.tls ? *tls : nullptr).status();
@@ -85,13 +85,13 @@ class OpenPort final : public Port {
   }
 
   void Serve(std::unique_ptr<net::Stream> stream) override { listener_.Serve(std::move(stream)); }
-  void ServeDns(std::unique_ptr<net::Stream> stream) override { Dns().Serve(std::move(stream), around_.descriptors); }
+  void ServeDns(std::unique_ptr<net::Stream> stream) override { Dns().Serve(std::move(stream), context_.descriptors); }
   std::string AnswerDatagram(std::string_view question, const net::IpAddress& from) override {
     return Dns().AnswerDatagram(question, from);
   }
 
   std::string Metrics() const override {
-    const coord::consul::Store& store = around_.host.machine().consul().store();
+    const coord::consul::Store& store = context_.host.machine().consul().store();
     Exposition out;
     out.Counter("quorate_consul_requests_total", "Requests to Consul's HTTP API.", api_.counts().requests);
     out.Counter("quorate_consul_denied_total", "Of them, those that ACLs refused.", api_.counts().denied);
@@ -110,15 +110,15 @@ class OpenPort final : public Port {
  private:
   DnsPort& Dns() {
     if (!dns_)
-      dns_.emplace(around_, api_.options(), api_.authority(), api_.pacer(/*small=*/false), around_.config.consul->dns);
+      dns_.emplace(context_, api_.options(), api_.authority(), api_.pacer(/*small=*/false), context_.config.consul->dns);
     return *dns_;
   }
 
   std::vector<frontend::consul::Member> Members() const {
-    std::set<ReplicaId> alive = around_.linked();
-    alive.insert(around_.backend.cluster().self);
+    std::set<ReplicaId> alive = context_.linked();
+    alive.insert(context_.backend.cluster().self);
     std::vector<frontend::consul::Member> members;
-    for (const coord::MemberInfo& member : around_.members ? around_.members() : around_.host.backend().members()) {
+    for (const coord::MemberInfo& member : context_.members ? context_.members() : context_.host.backend().members()) {
       const Result<HostPort> peer = ParseAddress(member.peer_urls.empty() ? "" : member.peer_urls[0]);
       const HostPort at = peer.ok() ? *peer : HostPort{member.name};
       members.push_back({member.id, member.name, at.host, at.port, !member.learner, alive.contains(member.id)});
@@ -126,21 +126,21 @@ class OpenPort final : public Port {
     return members;
   }
 
-  const Surroundings around_;
+  const Context context_;
   frontend::consul::Api api_;
   net::Listener listener_;
   CheckRunner checks_;
   std::optional<DnsPort> dns_;
 };
 
-Result<std::unique_ptr<Port>> OpenAt(const Port::Surroundings& around, const std::vector<ClientAddress>& http,
+Result<std::unique_ptr<Port>> OpenAt(const Port::Context& context, const std::vector<ClientAddress>& http,
                                      const std::vector<HostPort>& dns, bool removes_members) {
-  frontend::consul::Options options = around.config.consul->api;
-  options.node = around.config.name;
-  options.address = OwnAddress(around.config, http);
+  frontend::consul::Options options = context.config.consul->api;
+  options.node = context.config.name;
+  options.address = OwnAddress(context.config, http);
   options.removes_members = removes_members;
-  const DescriptorShares shares(around, !dns.empty());
-  auto port = std::make_unique<OpenPort>(around, std::move(options), shares);
+  const DescriptorShares shares(context, !dns.empty());
+  auto port = std::make_unique<OpenPort>(context, std::move(options), shares);
   RETURN_IF_ERROR(port->Listen(http));
   RETURN_IF_ERROR(port->ListenForDns(dns, shares.dns));
   return std::unique_ptr<Port>(std::move(port));
@@ -152,13 +152,13 @@ bool Port::IsWanted(const ServeConfig& config) {
   return config.consul != nullptr && config.consul->opens();
 }
 
-Result<std::unique_ptr<Port>> Port::Open(const Surroundings& around) {
-  return OpenAt(around, around.config.consul->listen, around.config.consul->listen_dns, true);
+Result<std::unique_ptr<Port>> Port::Open(const Context& context) {
+  return OpenAt(context, context.config.consul->listen, context.config.consul->listen_dns, true);
 }
 
-Result<std::unique_ptr<Port>> Port::Open(const Surroundings& around, const std::vector<ClientAddress>& http,
+Result<std::unique_ptr<Port>> Port::Open(const Context& context, const std::vector<ClientAddress>& http,
                                          const std::vector<HostPort>& dns) {
-  return OpenAt(around, http, dns, false);
+  return OpenAt(context, http, dns, false);
 }
 
 }  // namespace quorate::server::consul

@@ -24,7 +24,7 @@ namespace quorate::server::consul {
 
 class Port {
  public:
-  struct Surroundings {
+  struct Context {
     const ServeConfig& config;
     host::GroupHost& host;
     coord::Backend& backend;  // the host's, as the meters see it
@@ -39,9 +39,9 @@ class Port {
 
   static bool IsWanted(const ServeConfig& config);
   // At the addresses that the flags name.
-  static Result<std::unique_ptr<Port>> Open(const Surroundings& around);
+  static Result<std::unique_ptr<Port>> Open(const Context& context);
   // At these; either list may be empty.
-  static Result<std::unique_ptr<Port>> Open(const Surroundings& around, const std::vector<ClientAddress>& http,
+  static Result<std::unique_ptr<Port>> Open(const Context& context, const std::vector<ClientAddress>& http,
                                             const std::vector<HostPort>& dns);
   virtual ~Port() = default;
 

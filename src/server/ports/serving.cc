@@ -66,7 +66,7 @@ Status Serving::Open(Running member) {
   if (quarantined()) return Status::Ok();
   RETURN_IF_ERROR(OpenZooKeeper());
   RETURN_IF_ERROR(OpenConsul());
-  return entrances_->Open();
+  return space_endpoints_->Open();
 }
 
 Status Serving::StartDrivers() {
@@ -95,7 +95,7 @@ void Serving::Look(std::uint64_t now) {
   pulse_->Look(now);
   leaders_.See(member_->host.group().leadership().leader.value_or(ReplicaId()));
   peer_times_.Look(now, member_->transport);
-  if (!quarantined()) entrances_->Tick();
+  if (!quarantined()) space_endpoints_->Tick();
 }
 
 void Serving::NoteJoiner(const HostPort& peer) {
@@ -132,10 +132,10 @@ void Serving::OpenFronts() {
   metered_.emplace(member_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
   member_->spaces.backups().OnAllSaved([this] { meter_.Saved(clock_.WallNs()); });
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
-  entrances_ = spaces::Entrances::Make(
+  space_endpoints_ = spaces::SpaceEndpoints::Make(
       {config_, member_->spaces.manager(), member_->spaces.backends(), reactor_, *etcd_, client_tls_});
-  doors_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
-                 entrances_->lobby(), nullptr, 0);
+  space_router_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
+                 space_endpoints_->registry(), nullptr, 0);
   const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
   reactors_.emplace(*metered_, executor_, has_port ? etcd_.get() : nullptr);
   member_->host.backend().PaceWatchesBy([this] { return reactors_->LagWithEvents(); });
@@ -147,16 +147,16 @@ void Serving::OpenFronts() {
       Sources(),
       StatusSources{config_, member_->host.backend(), meter_, *pulse_, *recovery_,
                     [this] { return member_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
-      member_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*doors_));
+      member_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*space_router_));
   quarantine_notice_.Say("this member is quarantined because its state has diverged");
   frontend_->ServeMetrics(
       [this] { return RenderMetrics(Sources()) + member_->spaces.overview().Metrics(!machine().auth().enabled()); });
   const Front::Count count = [this](std::function<void()> done) { reactors_->Count(std::move(done)); };
-  fronts_.etcd.Become(&*doors_, *doors_, count);
+  fronts_.etcd.Become(&*space_router_, *space_router_, count);
   fronts_.admin.Become(nullptr, *admin_, count);
   probes_.emplace(*frontend_);
   fronts_.probes.Become(nullptr, *probes_, count);
-  reactors_->Start(workers_, fronts_.etcd, entrances_->lobby(), frontend_options);
+  reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options);
   member_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
   quarantined() ? etcd_->Close() : etcd_->Accept();
 }
@@ -194,7 +194,7 @@ void Serving::TakePulse() {
   pulse_.emplace(health::Pulse::Sources{config_, member_->host.group(), member_->host.backend(), member_->transport,
                                         member_->node.transport, member_->memory, member_->node.disk, clock_,
                                         *reactors_, meter_, *recovery_, descriptors_.client_connections,
-                                        member_->out_of_room, [this] { return Troubles(); },
+                                        member_->is_disk_full, [this] { return Troubles(); },
                                         [this] { return member_->spaces.integrity().Report(); }, access_->report()});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
@@ -227,7 +227,7 @@ MetricsSources Serving::Sources() {
                          "Groups of spaces in which one port of this member exposes what another protects.",
                          access_->warnings());
             return across.Take() + (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
-                   entrances_->Metrics();
+                   space_endpoints_->Metrics();
           }};
 }
 

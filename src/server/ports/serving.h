@@ -45,7 +45,7 @@ class Serving {
     const env::PeerMemory& memory;
     host::NodeServices node;
     std::function<std::set<ReplicaId>()> linked;
-    std::function<bool()> out_of_room;
+    std::function<bool()> is_disk_full;
   };
 
   Serving(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors, env::AsioExecutor& executor,
@@ -63,7 +63,7 @@ class Serving {
   Reactors& reactors() { return *reactors_; }
   void Look(std::uint64_t now);  // about every 100 ms
   void NoteJoiner(const HostPort& peer);
-  std::vector<std::string> Troubles() const { return entrances_->Troubles(); }
+  std::vector<std::string> Troubles() const { return space_endpoints_->Troubles(); }
 
   void EndDrivers();
   void Close();  // REQUIRES that the reactors were stopped
@@ -99,8 +99,8 @@ class Serving {
   std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::shared_ptr<env::TlsContext> client_tls_;
-  std::unique_ptr<spaces::Entrances> entrances_;
-  std::optional<spaces::Doors> doors_;
+  std::unique_ptr<spaces::SpaceEndpoints> space_endpoints_;
+  std::optional<spaces::SpaceRouter> space_router_;
   std::optional<RecoveryReport> recovery_;
   std::optional<AccessSurvey> access_;
   std::optional<health::Pulse> pulse_;

@@ -16,7 +16,7 @@ frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, edge::Fas
 
 }  // namespace
 
-WorkerThread::WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::Lobby& lobby,
+WorkerThread::WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::SpaceRegistry& registry,
            const frontend::etcd::Options& options)
     : main_http_(main_http),
       // The frontend outlives the listener, and cancels its own watches when it ends.
@@ -24,9 +24,9 @@ WorkerThread::WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Li
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
                 [this](bool held) { reactor_.HoldReading(held); }}),
       frontend_(backend_, executor_, random_, WithShortcuts(options, backend_)),
-      doors_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, lobby, &backend_.bridge(),
+      space_router_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, registry, &backend_.bridge(),
              number),
-      listener_(reactor_, port.limits(), &doors_, this) {
+      listener_(reactor_, port.limits(), &space_router_, this) {
   port.ShareWith(listener_);
 }
 
@@ -63,7 +63,7 @@ void WorkerThread::Handle(const net::HttpRequest& request, std::function<void(ne
 }
 
 std::unique_ptr<net::HttpHandler> WorkerThread::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
-  return doors_.OpenHttp(request, exchange);
+  return space_router_.OpenHttp(request, exchange);
 }
 
 std::optional<net::HttpHeaders> WorkerThread::AcceptWebSocket(const net::HttpRequest& request) {

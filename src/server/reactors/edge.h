@@ -24,7 +24,7 @@ namespace quorate::server {
 class WorkerThread final : private net::HttpService {
  public:
   // `port` accepts for it, and `at_home` is what that answers with. `number` is 1 for the first that is made for it.
-  WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::Lobby& lobby,
+  WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http, spaces::SpaceRegistry& registry,
        const frontend::etcd::Options& options);
 
   std::thread::native_handle_type Start(const std::string& name);
@@ -48,7 +48,7 @@ class WorkerThread final : private net::HttpService {
   edge::WorkerBackend backend_;
   edge::PendingCalls<net::HttpRequest, net::HttpResponse> pages_{backend_.bridge()};
   frontend::etcd::EtcdFrontend frontend_;
-  spaces::Doors doors_;
+  spaces::SpaceRouter space_router_;
   net::Listener listener_;
   std::thread thread_;
 };

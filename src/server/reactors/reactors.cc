@@ -41,11 +41,11 @@ void Reactors::AddThread(std::string name, pthread_t thread) {
 }
 
 // Listeners of one port know each other: all are there before the first runs, and until the last has ended.
-void Reactors::Start(std::size_t workers, net::HttpService& main_http, spaces::Lobby& lobby,
+void Reactors::Start(std::size_t workers, net::HttpService& main_http, spaces::SpaceRegistry& registry,
                      const frontend::etcd::Options& options) {
   if (port_ == nullptr) return;
   while (workers_.size() < workers)
-    workers_.push_back(std::make_unique<WorkerThread>(workers_.size() + 1, hub_, *port_, main_http, lobby, options));
+    workers_.push_back(std::make_unique<WorkerThread>(workers_.size() + 1, hub_, *port_, main_http, registry, options));
   for (const auto& worker : workers_) {
     const std::string name = std::string("edge-").append(std::to_string(threads_.size()));
     AddThread(name, worker->Start(name));

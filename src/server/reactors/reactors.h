@@ -22,7 +22,7 @@ namespace quorate::server {
 class WorkerThread;
 class StallMonitor;
 namespace spaces {
-class Lobby;
+class SpaceRegistry;
 }
 
 class Reactors final : public ThreadCounters {
@@ -32,7 +32,7 @@ class Reactors final : public ThreadCounters {
   ~Reactors() override;
 
   // Before the port accepts. `at_home` is what it answers with.
-  void Start(std::size_t workers, net::HttpService& main_http, spaces::Lobby& lobby,
+  void Start(std::size_t workers, net::HttpService& main_http, spaces::SpaceRegistry& registry,
              const frontend::etcd::Options& options);
   // Calls `on_stall` on another thread in each interval in which a reactor is stalled. REQUIRES that Start was called.
   void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);

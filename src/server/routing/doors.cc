@@ -35,11 +35,11 @@ struct PageHandler final : net::HttpHandler {
 
 }  // namespace
 
-Doors::Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::ThreadBridge* crossing,
+SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, SpaceRegistry& registry, edge::ThreadBridge* crossing,
              std::size_t reactor)
     : plain_(plain),
       wiring_(std::move(wiring)),
-      lobby_(lobby),
+      registry_(registry),
       window_(crossing == nullptr ? nullptr : crossing->window()),
       reactor_(reactor),
       passwords_(wiring_.executor, wiring_.random, wiring_.options.auth.bcrypt_cost, true),
@@ -47,102 +47,102 @@ Doors::Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring,
   if (crossing != nullptr) entries_.emplace(*crossing);
 }
 
-Doors::~Doors() {
+SpaceRouter::~SpaceRouter() {
   if (timer_ != 0) wiring_.executor.Cancel(timer_);
 }
 
-std::unique_ptr<net::CallHandler> Doors::Open(std::string_view path, net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> SpaceRouter::Open(std::string_view path, net::ServerCall& call) {
   const std::optional<std::string> named = call.metadata(frontend::etcd::kSpaceMetadata);
   if (!named && call.entrance() == nullptr) return plain_.Open(path, call);
-  const Result<Room*> room = Choose(call.entrance(), named);
-  if (room.ok() && *room == nullptr) return plain_.Open(path, call);
-  if (room.ok()) return (*room)->furnished() || IsMethod(path) ? (*room)->Open(path, call) : nullptr;
+  const Result<SpaceFrontend*> space = Choose(call.entrance(), named);
+  if (space.ok() && *space == nullptr) return plain_.Open(path, call);
+  if (space.ok()) return (*space)->furnished() || IsMethod(path) ? (*space)->Open(path, call) : nullptr;
   if (!IsMethod(path)) return nullptr;
-  auto refusal = std::make_unique<frontend::etcd::RefusingHandler>(room.status(), call);
+  auto refusal = std::make_unique<frontend::etcd::RefusingHandler>(space.status(), call);
   refusal->Soon(wiring_.executor);
   return refusal;
 }
 
-std::unique_ptr<net::HttpHandler> Doors::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
+std::unique_ptr<net::HttpHandler> SpaceRouter::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
   namespace etcd = frontend::etcd;
-  const Result<Room*> room = Choose(exchange.entrance(), etcd::OwnMetadata(request.headers, etcd::kSpaceMetadata));
-  if (room.ok() && *room == nullptr) return plain_.OpenHttp(request, exchange);
+  const Result<SpaceFrontend*> space = Choose(exchange.entrance(), etcd::OwnMetadata(request.headers, etcd::kSpaceMetadata));
+  if (space.ok() && *space == nullptr) return plain_.OpenHttp(request, exchange);
   const std::string_view path = std::string_view(request.target).substr(0, request.target.find('?'));
   auto page = std::make_unique<PageHandler>();
-  if (!room.ok()) {
-    exchange.Respond(etcd::ErrorResponse(room.status()));
+  if (!space.ok()) {
+    exchange.Respond(etcd::ErrorResponse(space.status()));
   } else if (request.method != "OPTIONS" && etcd::Gateway::IsPath(path) && etcd::CleanPath(path) == path) {
     return gateway_.OpenHttp(request, exchange);
   } else {
-    (*room)->Handle(request, [&exchange, open = std::weak_ptr(page->open)](net::HttpResponse response) {
+    (*space)->Handle(request, [&exchange, open = std::weak_ptr(page->open)](net::HttpResponse response) {
       if (!open.expired()) exchange.Respond(std::move(response));
     });
   }
   return page;
 }
 
-Result<Room*> Doors::Choose(const net::Entrance* entrance, const std::optional<std::string>& named) {
+Result<SpaceFrontend*> SpaceRouter::Choose(const net::ConnectionOrigin* entrance, const std::optional<std::string>& named) {
   const net::Address* address = entrance == nullptr ? nullptr : entrance->address.get();
   const std::optional<std::string> of_host =
-      entrance == nullptr ? std::nullopt : SpaceOfHost(entrance->server_name, lobby_.domains());
+      entrance == nullptr ? std::nullopt : SpaceOfHost(entrance->server_name, registry_.domains());
   if (address != nullptr) {
     if (address->removed) return Status::Unavailable("quorate: this port was closed");
     if (of_host && *of_host != address->label) return Contradicted("this port", "the server name");
     if (named && *named != address->label) return Contradicted("this port", "quorate-space");
-    return RoomOf(address->label);
+    return GetOrCreateFrontend(address->label);
   }
   if (of_host && named && *named != *of_host) return Contradicted("the server name", "quorate-space");
-  if (of_host) return RoomOf(*of_host);
-  if (named && *named != coord::kDefaultSpace) return RoomOf(*named);
+  if (of_host) return GetOrCreateFrontend(*of_host);
+  if (named && *named != coord::kDefaultSpace) return GetOrCreateFrontend(*named);
   return {nullptr};
 }
 
-Result<Room*> Doors::RoomOf(const std::string& name) {
-  if (const auto found = rooms_.find(name); found != rooms_.end()) {
+Result<SpaceFrontend*> SpaceRouter::GetOrCreateFrontend(const std::string& name) {
+  if (const auto found = frontends_.find(name); found != frontends_.end()) {
     if (!found->second->deleted()) return found->second.get();
     Close(found);  // the name may be another space's by now
   }
   if (name.empty() || name.size() > kSpaceNameMax) return coord::errors::NoSuchSpace(name);
-  if (rooms_.size() >= 2 * coord::kSpacesMax) return coord::errors::TooManyRequests();
-  Room* const room = (rooms_[name] = std::make_unique<Room>(window_, reactor_)).get();
-  auto entered = [this, name](Lobby::Entered lease) { OnEntered(name, std::move(lease)); };
+  if (frontends_.size() >= 2 * coord::kSpacesMax) return coord::errors::TooManyRequests();
+  SpaceFrontend* const space = (frontends_[name] = std::make_unique<SpaceFrontend>(window_, reactor_)).get();
+  auto entered = [this, name](SpaceRegistry::Entered lease) { OnEntered(name, std::move(lease)); };
   if (name == coord::kDefaultSpace) {
     entered({nullptr});
   } else if (entries_) {
-    entries_->Begin(std::string(name), entered, [this](auto& call) { lobby_.Enter(call.question, call.Answerer()); });
+    entries_->Begin(std::string(name), entered, [this](auto& call) { registry_.Enter(call.question, call.Answerer()); });
   } else {
-    lobby_.Enter(name, entered);  // which refuses only behind a barrier
+    registry_.Enter(name, entered);  // which refuses only behind a barrier
   }
   SweepLater();
-  return room;
+  return space;
 }
 
-void Doors::OnEntered(const std::string& name, Lobby::Entered entered) {
-  if (!entered.ok()) return rooms_.extract(name).mapped()->Clear(entered.status());
+void SpaceRouter::OnEntered(const std::string& name, SpaceRegistry::Entered entered) {
+  if (!entered.ok()) return frontends_.extract(name).mapped()->Clear(entered.status());
   frontend::etcd::Wiring like = wiring_;
   like.options.space_name = name;
   like.options.bound = true;
   like.options.auth.hash_with = &passwords_;
-  rooms_.at(name)->Furnish(std::move(like), *std::move(entered));
+  frontends_.at(name)->Furnish(std::move(like), *std::move(entered));
 }
 
-Doors::Rooms::iterator Doors::Close(Rooms::iterator room) {
-  closed_.emplace_back(std::move(room->second))->Clear(coord::errors::SpaceDeleted());  // else nobody is in it
-  return rooms_.erase(room);
+SpaceRouter::FrontendMap::iterator SpaceRouter::Close(FrontendMap::iterator space) {
+  closed_.emplace_back(std::move(space->second))->Clear(coord::errors::SpaceDeleted());  // else nobody is in it
+  return frontends_.erase(space);
 }
 
-void Doors::SweepLater() {
-  if (timer_ != 0 || (rooms_.empty() && closed_.empty())) return;
+void SpaceRouter::SweepLater() {
+  if (timer_ != 0 || (frontends_.empty() && closed_.empty())) return;
   timer_ = wiring_.executor.After(kSweepNs, [this] { Sweep(); });
 }
 
-void Doors::Sweep() {
+void SpaceRouter::Sweep() {
   timer_ = 0;
-  for (const auto& room : closed_) room->EndOverdueCalls();
-  std::erase_if(closed_, [](const auto& room) { return room->Age() >= kSweepsUnused && room->Dismantle(); });
-  for (auto at = rooms_.begin(); at != rooms_.end();) {
-    Room& room = *at->second;
-    at = room.furnished() && (room.deleted() || room.Age() >= kSweepsUnused) ? Close(at) : std::next(at);
+  for (const auto& space : closed_) space->EndOverdueCalls();
+  std::erase_if(closed_, [](const auto& space) { return space->Age() >= kSweepsUnused && space->Dismantle(); });
+  for (auto at = frontends_.begin(); at != frontends_.end();) {
+    SpaceFrontend& space = *at->second;
+    at = space.furnished() && (space.deleted() || space.Age() >= kSweepsUnused) ? Close(at) : std::next(at);
   }
   SweepLater();
 }

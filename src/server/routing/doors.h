@@ -20,15 +20,15 @@
 
 namespace quorate::server::spaces {
 
-class Room;
+class SpaceFrontend;
 
-class Doors final : public net::GrpcService, public net::HttpService {
+class SpaceRouter final : public net::GrpcService, public net::HttpService {
  public:
   // `plain` is default's frontend, and `wiring` what that was made of. At home there is no `crossing`, and
   // `reactor` is 0.
-  Doors(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, Lobby& lobby, edge::ThreadBridge* crossing,
+  SpaceRouter(frontend::etcd::EtcdFrontend& plain, frontend::etcd::Wiring wiring, SpaceRegistry& registry, edge::ThreadBridge* crossing,
         std::size_t reactor);
-  ~Doors() override;
+  ~SpaceRouter() override;
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
@@ -43,25 +43,25 @@ class Doors final : public net::GrpcService, public net::HttpService {
   }
 
  private:
-  using Rooms = std::map<std::string, std::unique_ptr<Room>>;
+  using FrontendMap = std::map<std::string, std::unique_ptr<SpaceFrontend>>;
 
-  Result<Room*> Choose(const net::Entrance* entrance, const std::optional<std::string>& named);  // null: plain_
-  Result<Room*> RoomOf(const std::string& name);
-  void OnEntered(const std::string& name, Lobby::Entered entered);
-  Rooms::iterator Close(Rooms::iterator room);
+  Result<SpaceFrontend*> Choose(const net::ConnectionOrigin* entrance, const std::optional<std::string>& named);  // null: plain_
+  Result<SpaceFrontend*> GetOrCreateFrontend(const std::string& name);
+  void OnEntered(const std::string& name, SpaceRegistry::Entered entered);
+  FrontendMap::iterator Close(FrontendMap::iterator space);
   void SweepLater();
   void Sweep();
 
   frontend::etcd::EtcdFrontend& plain_;
   const frontend::etcd::Wiring wiring_;
-  Lobby& lobby_;
+  SpaceRegistry& registry_;
   edge::Window* const window_;
   const std::size_t reactor_;
-  std::optional<edge::PendingCalls<std::string, Lobby::Entered>> entries_;
+  std::optional<edge::PendingCalls<std::string, SpaceRegistry::Entered>> entries_;
   frontend::etcd::Passwords passwords_;  // whose thread all rooms use
   frontend::etcd::Gateway gateway_;      // of all rooms: its calls come back to Open
-  Rooms rooms_;
-  std::list<std::unique_ptr<Room>> closed_;
+  FrontendMap frontends_;
+  std::list<std::unique_ptr<SpaceFrontend>> closed_;
   env::TimerId timer_ = 0;
 };
 

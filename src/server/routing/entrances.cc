@@ -8,22 +8,22 @@ namespace {
 
 constexpr std::uint64_t kChoresOfASecond = 10;
 
-class WiredEntrances final : public Entrances, private fleet::ReplicaSetObserver {
+class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSetObserver {
  public:
-  explicit WiredEntrances(Parts parts) : parts_(std::move(parts)) {
+  explicit SpaceEndpointsImpl(Parts parts) : parts_(std::move(parts)) {
     parts_.manager.replicas().Observe(this);
-    parts_.backends.OnViews([this](GroupId group) { residents_.Review(group); });
+    parts_.backends.OnViews([this](GroupId group) { services_.Review(group); });
     parts_.backends.NameAddressesBy([this](const coord::Space& space, const coord::MemberInfo& node) {
-      return signs_.UrlsOf(space.name, node.id);
+      return advertised_urls_.UrlsOf(space.name, node.id);
     });
   }
-  ~WiredEntrances() override {
+  ~SpaceEndpointsImpl() override {
     parts_.manager.replicas().StopObserving(this);
     parts_.backends.OnViews(nullptr);
     parts_.backends.NameAddressesBy(nullptr);
   }
 
-  Lobby& lobby() override { return lobby_; }
+  SpaceRegistry& registry() override { return registry_; }
 
   Status Open() override {
     RETURN_IF_ERROR(ports_.OpenThoseOfFlags());
@@ -34,8 +34,8 @@ class WiredEntrances final : public Entrances, private fleet::ReplicaSetObserver
   void Tick() override {
     relay_.Look();
     if (++ticks_ % kChoresOfASecond != 0) return;
-    lobby_.Look();
-    residents_.Look();
+    registry_.Look();
+    services_.Look();
     if (ports_.TryAgain()) OnPortsChanged();
     WakeConsuls();
   }
@@ -46,7 +46,7 @@ class WiredEntrances final : public Entrances, private fleet::ReplicaSetObserver
     const Accounts held = parts_.backends.accounts();
     Exposition out;
     out.Gauge("quorate_spaces_in_use", "Spaces that have had a client at this node in the last seconds.",
-              lobby_.size());
+              registry_.size());
     out.Gauge("quorate_spaces_watches", "Watches and waits for locks of these clients.",
               held.at("watches and waits in spaces"));
     out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Troubles().size());
@@ -67,34 +67,34 @@ class WiredEntrances final : public Entrances, private fleet::ReplicaSetObserver
   }
 
   void OnTableChanged() override {
-    lobby_.Look();
-    ports_.Follow(site_.table());
+    registry_.Look();
+    ports_.Follow(context_.table());
     OnPortsChanged();
   }
 
   void OnPortsChanged() {
     const std::vector<SpaceAddress> open = ports_.open();
-    if (signs_.Show(open)) relay_.ShowSignsAnew();
+    if (advertised_urls_.Show(open)) relay_.ReannounceUrls();
     relay_.Look();
     consuls_.clear();
     for (const SpaceAddress& to : open) {
-      const coord::Space* row = site_.table().Named(to.space);
+      const coord::Space* row = context_.table().Named(to.space);
       if (row != nullptr && to.wire >= coord::SpacePort::Wire::kConsul) consuls_.push_back(row->group);
     }
   }
 
   // They enter their nodes into the catalogue and run its checks, whether a client comes here or not.
   void WakeConsuls() {
-    for (const GroupId group : consuls_) residents_.Consul(group);
+    for (const GroupId group : consuls_) services_.Consul(group);
   }
 
   const Parts parts_;
-  fleet::Site& site_ = parts_.manager.site();
-  Lobby lobby_{site_, parts_.backends, parts_.config.space_domains};
-  Signs signs_{parts_.config};
-  Residents residents_{parts_.config, parts_.manager, parts_.backends, parts_.reactor,
+  fleet::SpaceContext& context_ = parts_.manager.context();
+  SpaceRegistry registry_{context_, parts_.backends, parts_.config.space_domains};
+  AdvertisedUrls advertised_urls_{parts_.config};
+  SpaceServices services_{parts_.config, parts_.manager, parts_.backends, parts_.reactor,
                        parts_.listener.limits().max_connections};
-  Relay relay_{{site_, parts_.backends, parts_.reactor, lobby_, residents_, signs_}};
+  Relay relay_{{context_, parts_.backends, parts_.reactor, registry_, services_, advertised_urls_}};
   Ports ports_{parts_.config, parts_.reactor, parts_.listener, parts_.tls, relay_};
   std::vector<GroupId> consuls_;
   std::uint64_t ticks_ = 0;
@@ -102,8 +102,8 @@ class WiredEntrances final : public Entrances, private fleet::ReplicaSetObserver
 
 }  // namespace
 
-std::unique_ptr<Entrances> Entrances::Make(const Parts& parts) {
-  return std::make_unique<WiredEntrances>(parts);
+std::unique_ptr<SpaceEndpoints> SpaceEndpoints::Make(const Parts& parts) {
+  return std::make_unique<SpaceEndpointsImpl>(parts);
 }
 
 }  // namespace quorate::server::spaces

@@ -15,7 +15,7 @@
 
 namespace quorate::server::spaces {
 
-class Entrances {
+class SpaceEndpoints {
  public:
   struct Parts {
     const ServeConfig& config;
@@ -26,10 +26,10 @@ class Entrances {
     std::shared_ptr<env::TlsContext> tls;
   };
 
-  static std::unique_ptr<Entrances> Make(const Parts& parts);
-  virtual ~Entrances() = default;
+  static std::unique_ptr<SpaceEndpoints> Make(const Parts& parts);
+  virtual ~SpaceEndpoints() = default;
 
-  virtual Lobby& lobby() = 0;
+  virtual SpaceRegistry& registry() = 0;
   virtual Status Open() = 0;  // once the listener accepts, and the node's own ports are taken
   virtual void Tick() = 0;    // with the chores
   virtual std::vector<std::string> Troubles() const = 0;

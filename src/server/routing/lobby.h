@@ -15,12 +15,12 @@
 #include "spaces/backends.h"
 
 namespace quorate::fleet {
-struct Site;
+struct SpaceContext;
 }  // namespace quorate::fleet
 
 namespace quorate::server::spaces {
 
-class Lobby {
+class SpaceRegistry {
  public:
   struct Lease {
     Lease(GroupId id, fleet::Backends::Way found) : group(id), way(std::move(found)) {}
@@ -32,8 +32,8 @@ class Lobby {
   };
   using Entered = Result<std::shared_ptr<Lease>>;
 
-  Lobby(fleet::Site& site, fleet::Backends& backends, std::vector<std::string> domains)
-      : site_(site), backends_(backends), domains_(std::move(domains)) {}
+  SpaceRegistry(fleet::SpaceContext& context, fleet::Backends& backends, std::vector<std::string> domains)
+      : context_(context), backends_(backends), domains_(std::move(domains)) {}
 
   // Once a copy has said who leads, or none could be reached in time; often from inside. REQUIRES another name than
   // default.
@@ -43,7 +43,7 @@ class Lobby {
   const std::vector<std::string>& domains() const { return domains_; }  // --space-domain; any thread
 
  private:
-  fleet::Site& site_;
+  fleet::SpaceContext& context_;
   fleet::Backends& backends_;
   const std::vector<std::string> domains_;
   std::map<GroupId, std::shared_ptr<Lease>> leases_;

@@ -11,7 +11,7 @@ enum class Relayed : std::uint8_t {
   kOfPipe = 2,    // Pipe::Word, data
   kQuestion = 3,  // a datagram, its sender's address
   kAnswer = 4,    // a datagram
-  kSigns = 5,     // Signs::own
+  kAdvertisedUrls = 5,     // Signs::own
 };
 
 constexpr std::uint64_t kQuestionKeptNs = 2'000'000'000;
@@ -32,7 +32,7 @@ void Relay::Take(const std::string& space, coord::SpacePort::Wire wire, std::uni
       std::make_shared<Splice>(parts_.reactor, std::move(client), [this](const auto& over) { splices_.erase(over); });
   splices_.insert(fresh);
   fresh->Greet([this, space, wire](const std::shared_ptr<Splice>& splice) {
-    parts_.lobby.Enter(space, [this, wire, splice](const Lobby::Entered& lease) {
+    parts_.registry.Enter(space, [this, wire, splice](const SpaceRegistry::Entered& lease) {
       if (splice->open()) lease.ok() ? Lead(*splice, (*lease)->group, wire) : splice->Close();
     });
   });
@@ -41,19 +41,19 @@ void Relay::Take(const std::string& space, coord::SpacePort::Wire wire, std::uni
 void Relay::Lead(Splice& splice, GroupId group, coord::SpacePort::Wire wire) {
   const ReplicaId node = parts_.backends.ServedBy(group);
   const std::string subject = splice.subject();
-  if (node == parts_.site.self) return parts_.residents.Serve(group, wire, splice.Release(), subject);
-  if (!parts_.site.router.Hears(node) || !lanes_.HasRoom(node, group)) return splice.Close();
+  if (node == parts_.context.self) return parts_.services.Serve(group, wire, splice.Release(), subject);
+  if (!parts_.context.router.Hears(node) || !mux_.HasCapacity(node, group)) return splice.Close();
   last_id_ += 2;
-  lanes_.Send(node, group, Encode(Relayed::kOpen, last_id_, wire, splice.peer(), subject));
+  mux_.Send(node, group, Encode(Relayed::kOpen, last_id_, wire, splice.peer(), subject));
   splice.Join(MakePipe({node, last_id_}, group, {}));
 }
 
 std::unique_ptr<Pipe> Relay::MakePipe(Name name, GroupId group, std::string peer) {
   const auto say = [this, name, group](Pipe::Word word, std::string_view data) {
-    lanes_.Send(name.first, group, Encode(Relayed::kOfPipe, name.second, word).append(data));
+    mux_.Send(name.first, group, Encode(Relayed::kOfPipe, name.second, word).append(data));
     if (word == Pipe::Word::kClose) pipes_.erase(name);
   };
-  auto pipe = std::make_unique<Pipe>(parts_.site.node.executor, std::move(peer), say);
+  auto pipe = std::make_unique<Pipe>(parts_.context.node.executor, std::move(peer), say);
   pipes_[name] = {group, pipe.get()};
   return pipe;
 }
@@ -68,21 +68,21 @@ void Relay::Hear(Name name, Pipe::Word word, std::string_view data) {
 // ---- datagrams
 
 void Relay::Ask(const std::string& space, std::string_view question, const net::IpAddress& from, Reply reply) {
-  parts_.lobby.Enter(space, [this, asked = std::string(question), sender = std::string(from.bytes()),
-                             reply = std::move(reply)](const Lobby::Entered& lease) {
+  parts_.registry.Enter(space, [this, asked = std::string(question), sender = std::string(from.bytes()),
+                             reply = std::move(reply)](const SpaceRegistry::Entered& lease) {
     if (!lease.ok()) return;
     const GroupId group = (*lease)->group;
     const ReplicaId node = parts_.backends.ServedBy(group);
-    if (node == parts_.site.self) return reply(Answer(group, asked, sender));
-    if (!lanes_.HasRoom(node, group)) return;
-    questions_[last_id_ += 2] = {parts_.site.now_ns(), reply};
-    lanes_.Send(node, group, Encode(Relayed::kQuestion, last_id_, asked, sender));
+    if (node == parts_.context.self) return reply(Answer(group, asked, sender));
+    if (!mux_.HasCapacity(node, group)) return;
+    questions_[last_id_ += 2] = {parts_.context.now_ns(), reply};
+    mux_.Send(node, group, Encode(Relayed::kQuestion, last_id_, asked, sender));
   });
 }
 
 std::string Relay::Answer(GroupId group, std::string_view question, std::string_view from) const {
   const std::optional<net::IpAddress> sender = net::IpAddress::OfBytes(from);
-  consul::Port* port = parts_.residents.Consul(group);
+  consul::Port* port = parts_.services.Consul(group);
   return port != nullptr && sender ? port->AnswerDatagram(question, *sender) : "";
 }
 
@@ -96,15 +96,15 @@ void Relay::OnMessage(ReplicaId node, GroupId group, const Bytes& message) {
   const Name name(node, id ^ 1);
   std::string from, text;
   if (auto wire = coord::SpacePort::Wire::kDns; kind == Relayed::kOpen && in.Get(&wire, &from, &text)) {
-    if (id % 2 == 0 && !pipes_.contains(name)) parts_.residents.Serve(group, wire, MakePipe(name, group, from), text);
+    if (id % 2 == 0 && !pipes_.contains(name)) parts_.services.Serve(group, wire, MakePipe(name, group, from), text);
   } else if (auto word = Pipe::Word::kClose; kind == Relayed::kOfPipe && in.Get(&word)) {
     Hear(name, word, in.in()->rest());
-  } else if (kind == Relayed::kQuestion && in.Get(&text, &from) && lanes_.HasRoom(node, group)) {
-    lanes_.Send(node, group, Encode(Relayed::kAnswer, id, Answer(group, text, from)));
+  } else if (kind == Relayed::kQuestion && in.Get(&text, &from) && mux_.HasCapacity(node, group)) {
+    mux_.Send(node, group, Encode(Relayed::kAnswer, id, Answer(group, text, from)));
   } else if (kind == Relayed::kAnswer && in.Get(&text)) {
     if (const auto question = questions_.extract(id)) question.mapped().reply(text);
-  } else if (std::vector<std::string> signs; kind == Relayed::kSigns && in.Get(&signs)) {
-    parts_.signs.Learn(node, std::move(signs));
+  } else if (std::vector<std::string> urls; kind == Relayed::kAdvertisedUrls && in.Get(&urls)) {
+    parts_.advertised_urls.Learn(node, std::move(urls));
   }
 }
 
@@ -116,20 +116,20 @@ void Relay::OnLost(ReplicaId node) {
 void Relay::OnSilent(ReplicaId node) {
   for (auto at = pipes_.lower_bound({node, 0}); at != pipes_.end() && at->first.first == node;) {
     const auto [name, pipe] = *at++;
-    lanes_.Send(node, pipe.first, Encode(Relayed::kOfPipe, name.second, Pipe::Word::kClose));  // for when it is back
+    mux_.Send(node, pipe.first, Encode(Relayed::kOfPipe, name.second, Pipe::Word::kClose));  // for when it is back
     Hear(name, Pipe::Word::kClose, {});
   }
 }
 
 void Relay::Look() {
-  const fleet::Site& site = parts_.site;
-  while (!questions_.empty() && questions_.begin()->second.asked_ns + kQuestionKeptNs < site.now_ns()) {
+  const fleet::SpaceContext& context = parts_.context;
+  while (!questions_.empty() && questions_.begin()->second.asked_ns + kQuestionKeptNs < context.now_ns()) {
     questions_.erase(questions_.begin());
   }
-  if (site.table().all().empty()) return;  // an older build may be among them
-  for (const auto& [node_tag, peer] : site.router.peers()) {
+  if (context.table().all().empty()) return;  // an older build may be among them
+  for (const auto& [node_tag, peer] : context.router.peers()) {
     if (!peer.link || !shown_to_.insert(peer.node).second) continue;
-    lanes_.Send(peer.node, coord::kSystemGroup, Encode(Relayed::kSigns, fleet::remote::kNoId, parts_.signs.own()));
+    mux_.Send(peer.node, coord::kSystemGroup, Encode(Relayed::kAdvertisedUrls, fleet::remote::kNoId, parts_.advertised_urls.own()));
   }
 }
 

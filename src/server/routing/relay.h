@@ -21,15 +21,15 @@
 
 namespace quorate::server::spaces {
 
-class Relay final : private fleet::remote::Lanes::Receiver {
+class Relay final : private fleet::remote::FairMux::Receiver {
  public:
   struct Parts {  // all outlive it
-    fleet::Site& site;
+    fleet::SpaceContext& context;
     fleet::Backends& backends;
     net::Reactor& reactor;
-    Lobby& lobby;
-    Residents& residents;
-    Signs& signs;
+    SpaceRegistry& registry;
+    SpaceServices& services;
+    AdvertisedUrls& advertised_urls;
   };
   using Reply = std::function<void(std::string_view answer)>;
 
@@ -39,7 +39,7 @@ class Relay final : private fleet::remote::Lanes::Receiver {
   void Take(const std::string& space, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> client);
   void Ask(const std::string& space, std::string_view question, const net::IpAddress& from, Reply reply);  // of DNS
   void Look();
-  void ShowSignsAnew() { shown_to_.clear(); }
+  void ReannounceUrls() { shown_to_.clear(); }
 
  private:
   using Name = std::pair<ReplicaId, std::uint64_t>;  // of a pipe: even where it was opened, odd at its other end
@@ -57,7 +57,7 @@ class Relay final : private fleet::remote::Lanes::Receiver {
   std::string Answer(GroupId group, std::string_view question, std::string_view from) const;
 
   const Parts parts_;
-  fleet::remote::Lanes lanes_{parts_.site.router, fleet::Channel::kDoors, parts_.site.node.executor, *this};
+  fleet::remote::FairMux mux_{parts_.context.router, fleet::Channel::kRelay, parts_.context.node.executor, *this};
   std::set<std::shared_ptr<Splice>> splices_;
   std::map<Name, std::pair<GroupId, Pipe*>> pipes_;
   std::map<std::uint64_t, Question> questions_;

@@ -28,7 +28,7 @@ ServeConfig ConfigOfSpaces(ServeConfig config) {
 
 }  // namespace
 
-Residents::Residents(const ServeConfig& config, fleet::SpaceManager& manager, fleet::Backends& backends, net::Reactor& reactor,
+SpaceServices::SpaceServices(const ServeConfig& config, fleet::SpaceManager& manager, fleet::Backends& backends, net::Reactor& reactor,
                      std::size_t connections_max)
     : config_(ConfigOfSpaces(config)),
       manager_(manager),
@@ -36,70 +36,70 @@ Residents::Residents(const ServeConfig& config, fleet::SpaceManager& manager, fl
       reactor_(reactor),
       connections_max_(connections_max) {}
 
-bool Residents::IsHere(GroupId group) const {
-  const coord::Space* row = site_.table().Find(group);
-  return row != nullptr && row->phase == coord::Space::Phase::kServing && backends_.ServedBy(group) == site_.self;
+bool SpaceServices::IsHere(GroupId group) const {
+  const coord::Space* row = context_.table().Find(group);
+  return row != nullptr && row->phase == coord::Space::Phase::kServing && backends_.ServedBy(group) == context_.self;
 }
 
-Residents::Resident* Residents::Open(GroupId group) {
+SpaceServices::Services* SpaceServices::Open(GroupId group) {
   const fleet::Replica* replica = manager_.replicas().Find(group);
   if (replica == nullptr) return nullptr;
-  Resident fresh{replica->strand().Keep(), backends_.Find(group)};
-  return IsHere(group) ? &residents_.try_emplace(group, std::move(fresh)).first->second : nullptr;
+  Services fresh{replica->strand().Keep(), backends_.Find(group)};
+  return IsHere(group) ? &services_.try_emplace(group, std::move(fresh)).first->second : nullptr;
 }
 
-void Residents::Serve(GroupId group, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> stream,
+void SpaceServices::Serve(GroupId group, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> stream,
                       const std::string& subject) {
-  Resident* resident = Open(group);
-  if (resident == nullptr) return;
+  Services* services = Open(group);
+  if (services == nullptr) return;
   if (wire == coord::SpacePort::Wire::kConsul) return Consul(group)->Serve(std::move(stream));
   if (wire == coord::SpacePort::Wire::kDns) return Consul(group)->ServeDns(std::move(stream));
-  if (resident->zookeeper == nullptr) {  // without addresses it cannot fail
-    resident->zookeeper = *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *resident->backend,
-                                                  reactor_, site_.node.executor, site_.node.clock, site_.random,
+  if (services->zookeeper == nullptr) {  // without addresses it cannot fail
+    services->zookeeper = *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend,
+                                                  reactor_, context_.node.executor, context_.node.clock, context_.random,
                                                   connections_max_, [this] { return Linked(); }});
   }
-  resident->zookeeper->Serve(std::move(stream), subject);
+  services->zookeeper->Serve(std::move(stream), subject);
 }
 
-consul::Port* Residents::Consul(GroupId group) {
-  Resident* resident = Open(group);
-  if (resident == nullptr) return nullptr;
-  if (resident->consul == nullptr) {
-    resident->consul = *consul::Port::Open({config_, manager_.replicas().Find(group)->host(), *resident->backend, reactor_,
-                                            site_.node.executor, site_.node.clock, site_.random, connections_max_,
+consul::Port* SpaceServices::Consul(GroupId group) {
+  Services* services = Open(group);
+  if (services == nullptr) return nullptr;
+  if (services->consul == nullptr) {
+    services->consul = *consul::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
+                                            context_.node.executor, context_.node.clock, context_.random, connections_max_,
                                             [this] { return Linked(); }, [this, group] { return Holders(group); }},
                                            {}, {});
   }
-  return resident->consul.get();
+  return services->consul.get();
 }
 
-void Residents::Review(GroupId group) {
-  if (residents_.contains(group) && !IsHere(group)) residents_.erase(group);
+void SpaceServices::Review(GroupId group) {
+  if (services_.contains(group) && !IsHere(group)) services_.erase(group);
 }
 
 // Consul's stays: it runs checks.
-void Residents::Look() {
-  for (auto at = residents_.begin(); at != residents_.end();) {
-    Resident& resident = at->second;
-    if (resident.zookeeper != nullptr && resident.zookeeper->connections() == 0) resident.zookeeper.reset();
-    const bool stays = IsHere(at->first) && (resident.zookeeper != nullptr || resident.consul != nullptr);
-    at = stays ? std::next(at) : residents_.erase(at);
+void SpaceServices::Look() {
+  for (auto at = services_.begin(); at != services_.end();) {
+    Services& services = at->second;
+    if (services.zookeeper != nullptr && services.zookeeper->connections() == 0) services.zookeeper.reset();
+    const bool stays = IsHere(at->first) && (services.zookeeper != nullptr || services.consul != nullptr);
+    at = stays ? std::next(at) : services_.erase(at);
   }
 }
 
-std::set<ReplicaId> Residents::Linked() const {
+std::set<ReplicaId> SpaceServices::Linked() const {
   std::set<ReplicaId> nodes;
-  for (const auto& [node_tag, peer] : site_.router.peers()) {
-    if (site_.Hears(peer.node)) nodes.insert(peer.node);
+  for (const auto& [node_tag, peer] : context_.router.peers()) {
+    if (context_.Hears(peer.node)) nodes.insert(peer.node);
   }
   return nodes;
 }
 
-std::vector<coord::MemberInfo> Residents::Holders(GroupId group) const {
-  const coord::Space* row = site_.table().Find(group);
+std::vector<coord::MemberInfo> SpaceServices::Holders(GroupId group) const {
+  const coord::Space* row = context_.table().Find(group);
   std::vector<coord::MemberInfo> holders;
-  for (coord::MemberInfo& node : site_.first_group.backend().members()) {
+  for (coord::MemberInfo& node : context_.first_group.backend().members()) {
     if (row == nullptr || !coord::ReplicaOnNode(node.id, row->placed())) continue;
     node.learner = !coord::ReplicaOnNode(node.id, row->voters);
     holders.push_back(std::move(node));

@@ -18,9 +18,9 @@
 
 namespace quorate::server::spaces {
 
-class Residents {
+class SpaceServices {
  public:
-  Residents(const ServeConfig& config, fleet::SpaceManager& manager, fleet::Backends& backends, net::Reactor& reactor,
+  SpaceServices(const ServeConfig& config, fleet::SpaceManager& manager, fleet::Backends& backends, net::Reactor& reactor,
             std::size_t connections_max);
 
   // The stream is closed unless the space is served from here. `subject`: of the client's certificate.
@@ -31,7 +31,7 @@ class Residents {
   void Look();                          // at the table, and at who is still needed
 
  private:
-  struct Resident {
+  struct Services {
     std::shared_ptr<const void> main_thread_pin;  // the copy is not lent
     std::shared_ptr<coord::Backend> backend;
     std::unique_ptr<zookeeper::Port> zookeeper = nullptr;
@@ -39,17 +39,17 @@ class Residents {
   };
 
   bool IsHere(GroupId group) const;
-  Resident* Open(GroupId group);
+  Services* Open(GroupId group);
   std::set<ReplicaId> Linked() const;
   std::vector<coord::MemberInfo> Holders(GroupId group) const;
 
   const ServeConfig config_;  // without what is default's alone
   fleet::SpaceManager& manager_;
-  fleet::Site& site_ = manager_.site();
+  fleet::SpaceContext& context_ = manager_.context();
   fleet::Backends& backends_;
   net::Reactor& reactor_;
   const std::size_t connections_max_;
-  std::map<GroupId, Resident> residents_;
+  std::map<GroupId, Services> services_;
 };
 
 }  // namespace quorate::server::spaces

@@ -28,17 +28,17 @@ Status DeletedWhileInFlight() {
 }  // namespace
 
 // A call's handler, around that of the frontend.
-class Room::Visit final : public net::CallHandler {
+class SpaceFrontend::Visit final : public net::CallHandler {
  public:
-  Visit(Room& room, net::ServerCall& call) : room_(&room), slot_(room.visits_.size()), call_(&call) {
-    room.visits_.push_back(this);
+  Visit(SpaceFrontend& owner, net::ServerCall& call) : owner_(&owner), slot_(owner.visits_.size()), call_(&call) {
+    owner.visits_.push_back(this);
   }
   ~Visit() override { Leave(); }
 
   bool Open(std::string_view path) {
-    if (room_->furnished()) {
+    if (owner_->furnished()) {
       may_write_ = !IsPassiveStream(path);
-      inner_ = room_->frontend_->Open(path, *call_);
+      inner_ = owner_->frontend_->Open(path, *call_);
       return inner_ != nullptr;
     }
     held_ = std::make_unique<Held>(Held{std::string(path)});
@@ -60,8 +60,8 @@ class Room::Visit final : public net::CallHandler {
   void Leave() {
     inner_.reset();
     held_.reset();
-    if (room_ == nullptr) return;
-    std::vector<Visit*>& all = std::exchange(room_, nullptr)->visits_;
+    if (owner_ == nullptr) return;
+    std::vector<Visit*>& all = std::exchange(owner_, nullptr)->visits_;
     all[slot_] = all.back();
     all[slot_]->slot_ = slot_;
     all.pop_back();
@@ -98,7 +98,7 @@ class Room::Visit final : public net::CallHandler {
     }
   };
 
-  Room* room_;
+  SpaceFrontend* owner_;
   std::size_t slot_;
   net::ServerCall* call_;  // null once it is over
   std::unique_ptr<Held> held_;
@@ -106,11 +106,11 @@ class Room::Visit final : public net::CallHandler {
   bool may_write_ = false;  // false until the call has reached the frontend
 };
 
-Room::~Room() {
+SpaceFrontend::~SpaceFrontend() {
   while (!visits_.empty()) visits_.back()->Leave();
 }
 
-void Room::Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> lease) {
+void SpaceFrontend::Furnish(frontend::etcd::Wiring like, std::shared_ptr<SpaceRegistry::Lease> lease) {
   lease_ = std::move(lease);
   coord::Backend* backend = lease_ == nullptr ? &like.backend : lease_->way.backend.get();
   if (lease_ != nullptr) {
@@ -129,19 +129,19 @@ void Room::Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> le
   for (Page& page : std::exchange(waiting_pages_, {})) Handle(page.request, std::move(page.done));
 }
 
-void Room::Clear(const Status& why) {
+void SpaceFrontend::Clear(const Status& why) {
   for (std::size_t i = visits_.size(); i-- > 0;) {  // A call that ends gives its slot to the last one.
     if (i < visits_.size() && !visits_[i]->may_write()) visits_[i]->End(why);
   }
   for (const Page& page : std::exchange(waiting_pages_, {})) page.done(frontend::etcd::ErrorResponse(why));
 }
 
-void Room::EndOverdueCalls() {
+void SpaceFrontend::EndOverdueCalls() {
   if (++sweeps_since_clear_ < kSweepsForOutcomes) return;
   while (!visits_.empty()) visits_.back()->End(DeletedWhileInFlight());
 }
 
-std::unique_ptr<net::CallHandler> Room::Open(std::string_view path, net::ServerCall& call) {
+std::unique_ptr<net::CallHandler> SpaceFrontend::Open(std::string_view path, net::ServerCall& call) {
   age_ = 0;
   if (across_ != nullptr) DrawToSpace(call);
   auto visit = std::make_unique<Visit>(*this, call);
@@ -149,14 +149,14 @@ std::unique_ptr<net::CallHandler> Room::Open(std::string_view path, net::ServerC
 }
 
 // A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
-void Room::DrawToSpace(net::ServerCall& call) {
+void SpaceFrontend::DrawToSpace(net::ServerCall& call) {
   constexpr std::uint64_t kTellEvery = 16;
   edge::MainThreadHub& hub = *lease_->way.hub;
   call.Prefer(hub.reactor);
   if (calls_++ % kTellEvery == 0) hub.asked_from = reactor_;
 }
 
-void Room::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
+void SpaceFrontend::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
   age_ = 0;
   if (!furnished()) return waiting_pages_.push_back({{request.method, request.target, {}}, std::move(done)});
   ++pages_;
@@ -166,11 +166,11 @@ void Room::Handle(const net::HttpRequest& request, std::function<void(net::HttpR
   });
 }
 
-int Room::Age() {
+int SpaceFrontend::Age() {
   return age_ = visits_.empty() && pages_ == 0 ? age_ + 1 : 0;
 }
 
-bool Room::Dismantle() {
+bool SpaceFrontend::Dismantle() {
   frontend_.reset();
   if (across_ == nullptr) return true;
   if (!across_->idle()) return false;

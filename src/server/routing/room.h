@@ -15,14 +15,14 @@
 
 namespace quorate::server::spaces {
 
-class Room {
+class SpaceFrontend {
  public:
   // Of the reactor; at home null and 0.
-  Room(edge::Window* window, std::size_t reactor) : window_(window), reactor_(reactor) {}
-  ~Room();
+  SpaceFrontend(edge::Window* window, std::size_t reactor) : window_(window), reactor_(reactor) {}
+  ~SpaceFrontend();
 
   // One of the two. `like` is the wiring of default's frontend, with this space's name; no lease: it is default.
-  void Furnish(frontend::etcd::Wiring like, std::shared_ptr<Lobby::Lease> lease);
+  void Furnish(frontend::etcd::Wiring like, std::shared_ptr<SpaceRegistry::Lease> lease);
   // Ends all calls that cannot have written with `why`. The other calls go on, so that they get their real outcome.
   void Clear(const Status& why);
   // Call this at each sweep after Clear. After a few sweeps, the remaining calls end with an unknown outcome.
@@ -47,7 +47,7 @@ class Room {
 
   edge::Window* const window_;
   const std::size_t reactor_;
-  std::shared_ptr<Lobby::Lease> lease_;
+  std::shared_ptr<SpaceRegistry::Lease> lease_;
   std::shared_ptr<edge::WorkerBackend> across_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::vector<Visit*> visits_;

@@ -7,15 +7,15 @@
 
 namespace quorate::server::spaces {
 
-bool Signs::Show(const std::vector<SpaceAddress>& open) {
-  std::set<std::string> signs;
+bool AdvertisedUrls::Show(const std::vector<SpaceAddress>& open) {
+  std::set<std::string> urls;
   std::string known_as;  // to its clients, and in its certificate
   for (const std::string& url : config_.advertise_etcd) {
     const Result<HostPort> at = ParseAddress(url);
     if (!at.ok() || url.starts_with(env::kSocketFileScheme)) continue;
     if (known_as.empty()) known_as = at->host;
     if (url.starts_with("https://") && !config_.space_domains.empty()) {
-      signs.insert(ClientAddress{{"*." + config_.space_domains.front(), at->port}, true}.ToUrl());
+      urls.insert(ClientAddress{{"*." + config_.space_domains.front(), at->port}, true}.ToUrl());
     }
   }
   for (SpaceAddress each : open) {
@@ -25,14 +25,14 @@ bool Signs::Show(const std::vector<SpaceAddress>& open) {
     if (as_default || host == "0.0.0.0" || host == "::") host = known_as;
     if (each.wire != coord::SpacePort::Wire::kEtcd || each.address.at.port == 0 || host.empty()) continue;
     const std::string url = each.address.ToUrl();
-    if (std::ranges::count(config_.advertise_etcd, url) == 0) signs.insert(url + "=" + each.space);
+    if (std::ranges::count(config_.advertise_etcd, url) == 0) urls.insert(url + "=" + each.space);
   }
-  if (std::ranges::equal(signs, own())) return false;
-  Learn(config_.self, {signs.begin(), signs.end()});
+  if (std::ranges::equal(urls, own())) return false;
+  Learn(config_.self, {urls.begin(), urls.end()});
   return true;
 }
 
-std::vector<std::string> Signs::UrlsOf(const std::string& space, ReplicaId node) const {
+std::vector<std::string> AdvertisedUrls::UrlsOf(const std::string& space, ReplicaId node) const {
   const auto found = of_nodes_.find(node);
   if (found == of_nodes_.end()) return {};
   std::vector<std::string> by_port, by_name;

@@ -55,7 +55,7 @@ class AcrossService::Impl {
       : manager_(manager),
         spaces_(spaces),
         transactions_(transactions),
-        wiring_{manager.site().first_group.backend(), manager.site().node.executor, manager.site().random, ports} {
+        wiring_{manager.context().first_group.backend(), manager.context().node.executor, manager.context().random, ports} {
     Serve("Transactions/Run", &Impl::Run);
     Serve("Transactions/Prepare", &Impl::Prepare);
     Serve("Transactions/Finish", &Impl::Finish);
@@ -71,7 +71,7 @@ class AcrossService::Impl {
     const auto take = [this, answer](const coord::RequestContext& context, const std::string& encoded,
                                      std::function<void(Result<std::string>)> done) {
       const frontend::etcd::AcrossCall asked = frontend::etcd::ReadAcrossCall(encoded);
-      const coord::Space* row = manager_.site().table().Find(asked.own);
+      const coord::Space* row = manager_.context().table().Find(asked.own);
       if (row == nullptr && asked.own != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
       Request request;
       if (!request.ParseFromArray(asked.message.data(), static_cast<int>(asked.message.size()))) {
@@ -82,13 +82,13 @@ class AcrossService::Impl {
                                                                            std::string(asked.certificate),
                                                                            asked.reserved, std::move(done)}));
     };
-    manager_.site().first_group.backend().ServeCalls(method, take);
+    manager_.context().first_group.backend().ServeCalls(method, take);
   }
 
   void Run(v1::RunRequest& request, const Call& call) {
     call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
     call->transaction.default_last =
-        manager_.site().first_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
+        manager_.context().first_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
     call->parts.Swap(request.mutable_parts());
     TakeParts(call, [this, call] { transactions_.Run(std::move(call->transaction), Telling(call)); });
   }
@@ -178,11 +178,11 @@ class AcrossService::Impl {
     transaction.reads_bytes = call->reserved;
     if (call->reserved != 0) return then();
     WeighReads(
-        spaces_, transaction.parts, std::min(transaction.deadline_ns, manager_.site().now_ns() + kWeighingNs),
+        spaces_, transaction.parts, std::min(transaction.deadline_ns, manager_.context().now_ns() + kWeighingNs),
         [call, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
           if (alive.expired()) return;
           if (!bytes.ok()) return call->answer(bytes.status());
-          *bytes > kUnreservedBytesMax ? call->answer(frontend::etcd::WantRoom(*bytes)) : then();
+          *bytes > kUnreservedBytesMax ? call->answer(frontend::etcd::EncodeCapacityRequest(*bytes)) : then();
         });
   }
 
@@ -197,13 +197,13 @@ class AcrossService::Impl {
   }
 
   std::uint64_t DeadlineOf(const AcrossAsking& call) const {
-    const std::uint64_t latest = manager_.site().node.clock.MonotonicNs() + kAcrossPatienceNs;
+    const std::uint64_t latest = manager_.context().node.clock.MonotonicNs() + kAcrossPatienceNs;
     return call.context.deadline_ns == 0 ? latest : std::min(call.context.deadline_ns, latest);
   }
 
   fleet::Transactions::Answered Telling(const Call& call) {
     return [call,
-            bytes_max = manager_.site().first_group.machine().answer_bytes_max()](Result<txn::TransactionAnswer> told) {
+            bytes_max = manager_.context().first_group.machine().answer_bytes_max()](Result<txn::TransactionAnswer> told) {
       if (!told.ok()) return call->answer(told.status());
       call->answer(EncodeRunAnswer(*std::move(told), call->spaces, bytes_max));
     };

@@ -55,7 +55,7 @@ ReplicaId BestSource(const coord::Space& space, ReplicaId self, const fleet::Rep
 class BackupServiceImpl final : public Backups {
  public:
   BackupServiceImpl(fleet::SpaceManager& manager, const Service& spaces, fleet::Transactions& transactions)
-      : manager_(manager), site_(manager.site()), spaces_(spaces), transactions_(transactions) {
+      : manager_(manager), space_context_(manager.context()), spaces_(spaces), transactions_(transactions) {
     Serve("Backups/Pin", &BackupServiceImpl::Pin);
     Serve("Backups/Deleted", &BackupServiceImpl::Deleted);
     Serve("Backups/Read", &BackupServiceImpl::Read);
@@ -69,7 +69,7 @@ class BackupServiceImpl final : public Backups {
     pins_.Tick();
     deleted_.Tick();
     restorer_.Tick();
-    std::erase_if(kept_ns_, [this](const auto& kept) { return kept.second + kKeepEveryNs <= site_.now_ns(); });
+    std::erase_if(kept_ns_, [this](const auto& kept) { return kept.second + kKeepEveryNs <= space_context_.now_ns(); });
   }
 
  private:
@@ -79,7 +79,7 @@ class BackupServiceImpl final : public Backups {
 
   template <class Request>
   void Serve(const char* method, void (BackupServiceImpl::*answer)(const Context&, const Request&, const Answer&)) {
-    site_.first_group.backend().ServeCalls(
+    space_context_.first_group.backend().ServeCalls(
         method, [this, answer](const Context& context, const std::string& encoded, const Answer& done) {
           Request request;
           request.ParseFromString(encoded) ? (this->*answer)(context, request, done) : done(MalformedCall());
@@ -90,7 +90,7 @@ class BackupServiceImpl final : public Backups {
 
   void Pin(const Context& context, const v1::PinRequest& request, const Answer& answer) {
     // The wait ends before the call's deadline, so that the client learns which transaction blocks the backup.
-    const std::uint64_t now_ns = site_.now_ns();
+    const std::uint64_t now_ns = space_context_.now_ns();
     const std::uint64_t left_ns =
         context.deadline_ns == 0 ? UINT64_MAX : std::max(context.deadline_ns, now_ns) - now_ns;
     const std::uint64_t wait_until_ns = now_ns + std::min(kOldHoldsWaitNs, left_ns / 4 * 3);
@@ -104,21 +104,21 @@ class BackupServiceImpl final : public Backups {
                     answer(status);
                   });
     };
-    site_.first_group.backend().ReadBarrier({}, [this, answer, choose](const Status& passed) {
+    space_context_.first_group.backend().ReadBarrier({}, [this, answer, choose](const Status& passed) {
       if (!passed.ok()) return answer(passed);
-      site_.table().all().empty() ? choose({}) : manager_.status_collector().Take({}, choose);
+      space_context_.table().all().empty() ? choose({}) : manager_.status_collector().Take({}, choose);
     });
   }
 
   Result<v1::BackupParts> Choose(const v1::PinRequest& request, const fleet::Reports& reports) const {
     const fleet::Nodes nodes = manager_.repairer().nodes();
-    const std::uint64_t pin = (site_.random.Next() << 2) | (request.name().empty() ? kPinOfAll : kPinOfOne);
+    const std::uint64_t pin = (space_context_.random.Next() << 2) | (request.name().empty() ? kPinOfAll : kPinOfOne);
     v1::BackupParts parts;
     const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
       v1::BackupPart& part = *parts.add_parts();
       part.set_name(std::string(name));
       part.set_space_id(group.value);
-      part.set_node_id(site_.NodeOf(source).value);
+      part.set_node_id(space_context_.NodeOf(source).value);
       part.set_node(NameOfNode(nodes, source));
       part.set_pin(pin);
       part.set_with_log(!request.survivor().empty());
@@ -131,16 +131,16 @@ class BackupServiceImpl final : public Backups {
       return parts;
     }
     const bool all = request.name().empty();
-    if (all || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kSystemGroup, site_.self);
+    if (all || request.name() == coord::kDefaultSpace) add(coord::kDefaultSpace, coord::kSystemGroup, space_context_.self);
     const std::set<std::string_view> ignored(request.ignore().begin(), request.ignore().end());
-    for (const auto& [group, row] : site_.table().all()) {
+    for (const auto& [group, row] : space_context_.table().all()) {
       const bool wanted = all ? !ignored.contains(row.name) : row.name == request.name();
       if (!wanted || row.phase != coord::Space::Phase::kServing) continue;
       if (!fleet::MajorityIsHeard(row.voters, nodes)) {
         return Status::FailedPrecondition("quorate: most copies of space " + row.name + " cannot be reached" +
                                           (all ? ": --ignore saves the others" : ""));
       }
-      const ReplicaId source = BestSource(row, site_.self, reports);
+      const ReplicaId source = BestSource(row, space_context_.self, reports);
       if (!source) return Status(StatusCode::kAborted, "quorate: no copy of space " + row.name + " answers");
       add(row.name, group, source);
     }
@@ -163,10 +163,10 @@ class BackupServiceImpl final : public Backups {
       const bool lapsed = opened.code() == StatusCode::kAborted;
       if (!lapsed || closed_ms >= kLongGateMs) return done(opened);
       // This cluster needs more time to pin its spaces.
-      PinTogether(parts, std::max(wait_until_ns, site_.now_ns() + closed_ms * kNsPerMs),
+      PinTogether(parts, std::max(wait_until_ns, space_context_.now_ns() + closed_ms * kNsPerMs),
                   std::min(3 * closed_ms, kLongGateMs), done);
     };
-    const std::uint64_t wait_ms = (std::max(wait_until_ns, site_.now_ns()) - site_.now_ns()) / kNsPerMs;
+    const std::uint64_t wait_ms = (std::max(wait_until_ns, space_context_.now_ns()) - space_context_.now_ns()) / kNsPerMs;
     transactions_.CloseGate(std::move(groups), {wait_ms, closed_ms}, [=, this](const Result<fleet::Gate>& gate) {
       if (!gate.ok()) return done(gate.status());
       PinEach(parts, [=, this](const Status& pinned) {
@@ -192,9 +192,9 @@ class BackupServiceImpl final : public Backups {
   // Builds without spaces are sent nothing.
   fleet::Nodes Listening() const {
     fleet::Nodes nodes = manager_.repairer().nodes();
-    const bool others = site_.first_group.machine().feature_level() >= coord::kSpacesLevel;
+    const bool others = space_context_.first_group.machine().feature_level() >= coord::kSpacesLevel;
     std::erase_if(nodes,
-                  [&](const fleet::NodeFacts& node) { return !node.heard || (!others && node.id != site_.self); });
+                  [&](const fleet::NodeFacts& node) { return !node.heard || (!others && node.id != space_context_.self); });
     return nodes;
   }
 
@@ -205,7 +205,7 @@ class BackupServiceImpl final : public Backups {
 
   void Read(const Context&, const v1::ReadPartRequest& request, const Answer& answer) {
     const v1::BackupPart& part = request.part();
-    if (part.pin() != 0 && kept_ns_.emplace(part.pin(), site_.now_ns()).second) TellAll(Word::kKeep, part);
+    if (part.pin() != 0 && kept_ns_.emplace(part.pin(), space_context_.now_ns()).second) TellAll(Word::kKeep, part);
     const bool last_of_all = (part.pin() & kPinOfAll) != 0 && part.parts_behind() == 0;
     const auto pass_on = [this, last_of_all, answer](Result<std::string> read) {
       v1::PartPiece piece;
@@ -278,14 +278,14 @@ class BackupServiceImpl final : public Backups {
   }
 
   fleet::SpaceManager& manager_;
-  fleet::Site& site_;
+  fleet::SpaceContext& space_context_;
   const Service& spaces_;
   fleet::Transactions& transactions_;
   std::function<void()> all_saved_ = [] {};
   Pins pins_{manager_};
   DeletedSpaces deleted_{manager_};
   fleet::SpaceRestorer restorer_{manager_};
-  BackupRelay relay_{site_, std::bind_front(&BackupServiceImpl::OnAsked, this)};
+  BackupRelay relay_{space_context_, std::bind_front(&BackupServiceImpl::OnAsked, this)};
   std::map<std::uint64_t, std::uint64_t> kept_ns_;  // when all nodes were told that a backup goes on
 };
 

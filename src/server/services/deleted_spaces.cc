@@ -71,7 +71,7 @@ Status AppendPiece(env::Disk& disk, const v1::BackupPart& part, std::uint64_t of
 
 }  // namespace
 
-DeletedSpaces::DeletedSpaces(fleet::SpaceManager& manager) : manager_(manager), disk_(manager.site().node.disk) {
+DeletedSpaces::DeletedSpaces(fleet::SpaceManager& manager) : manager_(manager), disk_(manager.context().node.disk) {
   manager_.replicas().Observe(this);
   for (const std::string& name : NamesInDeleted(disk_)) {
     if (name.ends_with(".part")) RemoveLater(disk_, InDeleted(name));
@@ -79,19 +79,19 @@ DeletedSpaces::DeletedSpaces(fleet::SpaceManager& manager) : manager_(manager), 
 }
 
 std::uint64_t DeletedSpaces::NowMs() const {
-  return static_cast<std::uint64_t>(manager_.site().node.clock.WallNs()) / 1'000'000;
+  return static_cast<std::uint64_t>(manager_.context().node.clock.WallNs()) / 1'000'000;
 }
 
 void DeletedSpaces::OnTableChanged() {
   closing_.clear();
-  for (const auto& [group, row] : manager_.site().table().all()) {
+  for (const auto& [group, row] : manager_.context().table().all()) {
     if (row.phase == coord::Space::Phase::kClosing) closing_[group] = row;
   }
 }
 
 void DeletedSpaces::Keep(fleet::Replica& replica, fleet::Done done) {
   const GroupId group = replica.spec().group;
-  const coord::Space* listed = manager_.site().table().Find(group);
+  const coord::Space* listed = manager_.context().table().Find(group);
   coord::Space row = listed != nullptr ? *listed : closing_[group];
   row.group = group;
   row.name = replica.spec().name.substr(0, replica.spec().name.find('.'));
@@ -103,7 +103,7 @@ void DeletedSpaces::Keep(fleet::Replica& replica, fleet::Done done) {
   saving.part.set_space_id(group.value);
   saving.part.set_deleted_unix_ms(NowMs());
   Result<std::unique_ptr<PartStream>> stream =
-      PartStream::Open(replica.host(), {row}, closed ? nullptr : &manager_.site().node.log);
+      PartStream::Open(replica.host(), {row}, closed ? nullptr : &manager_.context().node.log);
   if (!stream.ok()) return Finish(group, stream.status());
   saving.stream = *std::move(stream);
   SaveNext(group);
@@ -154,8 +154,8 @@ Result<PartStream::Piece> DeletedSpaces::Read(const v1::ReadPartRequest& request
 }
 
 void DeletedSpaces::Tick() {
-  if (manager_.site().now_ns() < prune_at_ns_) return;
-  prune_at_ns_ = manager_.site().now_ns() + kPruneNs;
+  if (manager_.context().now_ns() < prune_at_ns_) return;
+  prune_at_ns_ = manager_.context().now_ns() + kPruneNs;
   const v1::BackupParts all = List();
   for (const v1::BackupPart& part : all.parts()) {
     if (part.deleted_unix_ms() + kKeptMs <= NowMs()) RemoveLater(disk_, InDeleted(DeletedName(part)));

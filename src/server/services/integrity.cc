@@ -26,7 +26,7 @@ void VerifyRows(const std::shared_ptr<replica::SnapshotSource>& source, std::uin
 IntegrityGuard::IntegrityGuard(fleet::SpaceManager& manager, std::function<void(const Status&)> restart)
     : manager_(manager),
       restart_(std::move(restart)),
-      auditor_(site_, manager_.replicas(), VersionAndCommit(), std::bind_front(&IntegrityGuard::OnOutvoted, this)) {}
+      auditor_(context_, manager_.replicas(), VersionAndCommit(), std::bind_front(&IntegrityGuard::OnOutvoted, this)) {}
 
 void IntegrityGuard::RestoreQuarantines() {
   const auto restore = [this](GroupId group) {
@@ -51,7 +51,7 @@ void IntegrityGuard::OnOutvoted(GroupId group, const fleet::HashComparison& comp
 
 // A start does not read large values, so only a full scan shows whether the replica fails its own checksums.
 void IntegrityGuard::VerifyReplica(GroupId group) {
-  auto& host = group == coord::kSystemGroup ? site_.first_group : manager_.replicas().Find(group)->host();
+  auto& host = group == coord::kSystemGroup ? context_.first_group : manager_.replicas().Find(group)->host();
   VerifyRows(host.machine().OpenSnapshot(), 0, {});
 }
 
@@ -59,18 +59,18 @@ void IntegrityGuard::Quarantine(GroupId group, std::string why) {
   LogError("the replica of space " + SpaceName(group) + " is quarantined and serves no client: " + why +
            ". Run quorate doctor for the next steps");
   reasons_[group] = std::move(why);
-  if (group == coord::kSystemGroup) return site_.first_group.group().Quarantine();
+  if (group == coord::kSystemGroup) return context_.first_group.group().Quarantine();
   manager_.replicas().Withdraw(group, fleet::Replica::Withdrawal::kDiverged);
 }
 
 bool IntegrityGuard::IsQuarantined(GroupId group) const {
-  if (group == coord::kSystemGroup) return site_.first_group.group().quarantined();
+  if (group == coord::kSystemGroup) return context_.first_group.group().quarantined();
   const fleet::Replica* replica = manager_.replicas().Find(group);
   return replica != nullptr && replica->withdrawal() == fleet::Replica::Withdrawal::kDiverged;
 }
 
 ReplicaId IntegrityGuard::ReplicaOf(GroupId group) const {
-  return group == coord::kSystemGroup ? site_.self : manager_.replicas().Find(group)->spec().self;
+  return group == coord::kSystemGroup ? context_.self : manager_.replicas().Find(group)->spec().self;
 }
 
 std::string IntegrityGuard::SpaceName(GroupId group) const {

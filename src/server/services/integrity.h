@@ -44,9 +44,9 @@ class IntegrityGuard {
   std::string Describe(const fleet::HashComparison& comparison) const;
 
   fleet::SpaceManager& manager_;
-  fleet::Site& site_ = manager_.site();
+  fleet::SpaceContext& context_ = manager_.context();
   const std::function<void(const Status&)> restart_;
-  Keyspace keyspace_{site_.node.disk};
+  Keyspace keyspace_{context_.node.disk};
   std::map<GroupId, std::string> reasons_;  // Of the quarantines. A group stays in here after its replica has ended.
   fleet::ReplicaAuditor auditor_;
 };

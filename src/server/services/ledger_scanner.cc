@@ -14,7 +14,7 @@ constexpr std::size_t kProblemsReported = 10;
 }  // namespace
 
 void LedgerScanner::Tick() {
-  const std::uint64_t now_ns = manager_.site().node.clock.MonotonicNs();
+  const std::uint64_t now_ns = manager_.context().node.clock.MonotonicNs();
   if (now_ns < next_scan_ns_) return;
   next_scan_ns_ = now_ns + kScanIntervalNs;
   const auto& replicas = manager_.replicas().all();
@@ -35,7 +35,7 @@ void LedgerScanner::Scan(fleet::Replica& replica) {
                        " has transactions with it, but no recovery; run quorate dtx recover --space " + space;
   };
   // The replica may run on a worker thread, so the result is posted back.
-  const auto post = [&main = manager_.site().node.executor, record, alive = std::weak_ptr(alive_)](std::string database) {
+  const auto post = [&main = manager_.context().node.executor, record, alive = std::weak_ptr(alive_)](std::string database) {
     main.Post([record, alive, database = std::move(database)] {
       if (!alive.expired()) record(database);
     });

@@ -36,7 +36,7 @@ bool HasCaughtUp(const fleet::Replica* replica) {
 }  // namespace
 
 std::string Overview::Metrics(bool by_name) const {
-  const coord::SpaceTable& table = manager_.site().table();
+  const coord::SpaceTable& table = manager_.context().table();
   std::vector<Figures> replicas;
   for (const auto& [group, replica] : manager_.replicas().all()) replicas.push_back(replica->figures());
   const auto count = [&](bool fleet::ReplicaReport::*is) {
@@ -49,7 +49,7 @@ std::string Overview::Metrics(bool by_name) const {
     moving += space.moving() ? 1 : 0;
     const bool has_majority = fleet::MajorityIsHeard(space.voters, nodes);
     without_majority += has_majority ? 0 : 1;
-    if (!has_majority || !coord::ReplicaOnNode(manager_.site().self, space.wanted)) continue;
+    if (!has_majority || !coord::ReplicaOnNode(manager_.context().self, space.wanted)) continue;
     behind += HasCaughtUp(manager_.replicas().Find(group)) ? 0 : 1;
     depending += space.voters.size() < 3 ? 1 : 0;
   }
@@ -78,13 +78,13 @@ std::string Overview::Metrics(bool by_name) const {
 }
 
 const health::Findings& Overview::Findings() {
-  const fleet::Site& site = manager_.site();
-  if (site.now_ns() < asked_ns_ + kRefreshIntervalNs) return findings_;
-  if (site.now_ns() > asked_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // of a former visit
-  asked_ns_ = site.now_ns();
-  manager_.status_collector().Take({}, [this, &site](const fleet::Reports& reports) {
+  const fleet::SpaceContext& context = manager_.context();
+  if (context.now_ns() < asked_ns_ + kRefreshIntervalNs) return findings_;
+  if (context.now_ns() > asked_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // of a former visit
+  asked_ns_ = context.now_ns();
+  manager_.status_collector().Take({}, [this, &context](const fleet::Reports& reports) {
     findings_ =
-        CheckSpaces(ListOf(site.table(), manager_.repairer().nodes(), reports), site.node.clock.WallNs() / 1'000'000);
+        CheckSpaces(ListOf(context.table(), manager_.repairer().nodes(), reports), context.node.clock.WallNs() / 1'000'000);
   });
   return findings_;
 }

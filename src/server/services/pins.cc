@@ -21,7 +21,7 @@ std::shared_ptr<const void> Pins::PinToMainThread(GroupId group) const {
 }
 
 host::GroupHost* Pins::HostOf(GroupId group) const {
-  if (group == coord::kSystemGroup) return &manager_.site().first_group;
+  if (group == coord::kSystemGroup) return &manager_.context().first_group;
   const fleet::Replica* replica = manager_.replicas().Find(group);
   return replica == nullptr ? nullptr : &replica->host();
 }
@@ -43,7 +43,7 @@ Status Pins::PinNow(const v1::BackupPart& part) {
   const GroupId group(part.space_id());
   std::shared_ptr<const void> main_thread_pin = PinToMainThread(group);
   host::GroupHost* host = HostOf(group);
-  const coord::Space* row = manager_.site().table().Find(group);
+  const coord::Space* row = manager_.context().table().Find(group);
   const bool named = row != nullptr ? row->name == part.name() : group == coord::kSystemGroup;
   if (host == nullptr || !named) return Status::NotFound("no copy of it runs there");
   std::erase_if(backups_, [](const auto& backup) { return backup.second.parts.empty(); });
@@ -52,7 +52,7 @@ Status Pins::PinNow(const v1::BackupPart& part) {
   }
   Result<std::unique_ptr<PartStream>> stream =
       PartStream::Open(*host, {row != nullptr ? std::optional(*row) : std::nullopt, part.parts_behind()},
-                       part.with_log() && row != nullptr ? &manager_.site().node.log : nullptr);
+                       part.with_log() && row != nullptr ? &manager_.context().node.log : nullptr);
   if (!stream.ok()) return stream.status();
   backups_[part.pin()].parts[group] = {std::move(main_thread_pin), *std::move(stream)};
   Keep(part.pin());
@@ -71,7 +71,7 @@ void Pins::Read(const v1::ReadPartRequest& request, PartStream::Given done) {
     if (piece.ok() && !piece->last) {
       held.offset += piece->bytes.size();
     } else {  // it must not go while it is calling
-      manager_.site().node.executor.Post([read = std::make_shared<Held>(std::move(held))] {});
+      manager_.context().node.executor.Post([read = std::make_shared<Held>(std::move(held))] {});
       parts.erase(group);
     }
     reader(std::move(piece));
@@ -79,7 +79,7 @@ void Pins::Read(const v1::ReadPartRequest& request, PartStream::Given done) {
 }
 
 void Pins::Keep(std::uint64_t pin) {
-  if (backups_.contains(pin)) backups_.at(pin).until_ns = manager_.site().now_ns() + kPinnedNs;
+  if (backups_.contains(pin)) backups_.at(pin).until_ns = manager_.context().now_ns() + kPinnedNs;
 }
 
 void Pins::OnReplicaStopping(fleet::Replica& replica) {
@@ -90,7 +90,7 @@ void Pins::OnReplicaStopping(fleet::Replica& replica) {
 }
 
 void Pins::Tick() {
-  std::erase_if(backups_, [this](const auto& backup) { return backup.second.until_ns <= manager_.site().now_ns(); });
+  std::erase_if(backups_, [this](const auto& backup) { return backup.second.until_ns <= manager_.context().now_ns(); });
 }
 
 }  // namespace quorate::server::spaces

@@ -17,32 +17,32 @@ Writer RelayFrame(BackupRelay::Word word, std::uint64_t number) {
 
 }  // namespace
 
-BackupRelay::BackupRelay(fleet::Site& site, Serve serve) : site_(site), serve_(std::move(serve)) {
-  site_.router.Listen(fleet::Channel::kBackups, this);
+BackupRelay::BackupRelay(fleet::SpaceContext& context, Serve serve) : context_(context), serve_(std::move(serve)) {
+  context_.router.Listen(fleet::Channel::kBackups, this);
 }
 
 BackupRelay::~BackupRelay() {
-  site_.router.Listen(fleet::Channel::kBackups, nullptr);
+  context_.router.Listen(fleet::Channel::kBackups, nullptr);
 }
 
 void BackupRelay::Ask(ReplicaId node, Word word, const std::string& request, Answer answer) {
-  const std::uint64_t number = site_.random.Next();
-  const bool there = node && site_.NodeOf(node) == node && site_.Hears(node);
-  asked_[number] = {node, there ? site_.now_ns() + kRelayNs : 0, std::move(answer)};
-  if (node == site_.self) return serve_(word, request, AnswerTo(node, number));
+  const std::uint64_t number = context_.random.Next();
+  const bool there = node && context_.NodeOf(node) == node && context_.Hears(node);
+  asked_[number] = {node, there ? context_.now_ns() + kRelayNs : 0, std::move(answer)};
+  if (node == context_.self) return serve_(word, request, AnswerTo(node, number));
   Writer out = RelayFrame(word, number);
   out.PutBytes(request);
-  if (there) site_.router.Send(node, std::move(out));
+  if (there) context_.router.Send(node, std::move(out));
 }
 
 BackupRelay::Answer BackupRelay::AnswerTo(ReplicaId node, std::uint64_t number) {
   return [this, node, number, alive = std::weak_ptr(alive_)](Result<std::string> answer) {
     if (alive.expired()) return;
-    if (node == site_.self) return OnAnswer(node, number, std::move(answer));
+    if (node == context_.self) return OnAnswer(node, number, std::move(answer));
     Writer out = RelayFrame(Word::kAnswer, number);
     out.Put8(static_cast<std::uint8_t>(answer.status().code()));
     out.PutBytes(answer.ok() ? *answer : answer.status().message());
-    site_.router.Send(node, std::move(out));
+    context_.router.Send(node, std::move(out));
   };
 }
 
@@ -72,7 +72,7 @@ void BackupRelay::OnLinkDown(ReplicaId node) {
 void BackupRelay::Tick() {
   std::vector<std::pair<ReplicaId, std::uint64_t>> over;
   for (const auto& [number, asked] : asked_) {
-    if (asked.deadline_ns <= site_.now_ns()) over.emplace_back(asked.node, number);
+    if (asked.deadline_ns <= context_.now_ns()) over.emplace_back(asked.node, number);
   }
   for (const auto& [node, number] : over)
     OnAnswer(node, number, Status(StatusCode::kAborted, "quorate: the node that has it does not answer"));

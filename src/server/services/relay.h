@@ -20,7 +20,7 @@ class BackupRelay final : private fleet::ChannelListener {
   using Answer = std::function<void(Result<std::string>)>;
   using Serve = std::function<void(Word, const std::string& request, const Answer&)>;
 
-  BackupRelay(fleet::Site& site, Serve serve);
+  BackupRelay(fleet::SpaceContext& context, Serve serve);
   ~BackupRelay() override;
   BackupRelay(const BackupRelay&) = delete;
   BackupRelay& operator=(const BackupRelay&) = delete;
@@ -39,7 +39,7 @@ class BackupRelay final : private fleet::ChannelListener {
   Answer AnswerTo(ReplicaId node, std::uint64_t number);
   void OnAnswer(ReplicaId node, std::uint64_t number, Result<std::string> answer);
 
-  fleet::Site& site_;
+  fleet::SpaceContext& context_;
   const Serve serve_;
   std::map<std::uint64_t, Asked> asked_;  // by a number that is drawn: an answer may be for the life before
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

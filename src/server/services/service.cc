@@ -41,7 +41,7 @@ Service::Service(const ServeConfig& config, fleet::SpaceManager& manager) : conf
 
 template <class Request>
 void Service::Serve(const char* method, void (Service::*answer)(const Request&, const Answer&)) {
-  manager_.site().first_group.backend().ServeCalls(
+  manager_.context().first_group.backend().ServeCalls(
       method, [this, answer](const coord::RequestContext&, const std::string& encoded, const Answer& done) {
         Request request;
         if (!request.ParseFromString(encoded))
@@ -137,7 +137,7 @@ void Service::Survey(bool serializable, const Answer& answer, std::function<std:
     if (!passed.ok()) return answer(passed);
     manager_.status_collector().Take({}, [answer, tell](const fleet::Reports& reports) { answer(tell(reports)); });
   };
-  serializable ? take({}) : manager_.site().first_group.backend().ReadBarrier({}, take);
+  serializable ? take({}) : manager_.context().first_group.backend().ReadBarrier({}, take);
 }
 
 void Service::List(const v1::ListSpacesRequest& request, const Answer& answer) {

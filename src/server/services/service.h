@@ -42,7 +42,7 @@ class Service {
 
   fleet::Done ThenShow(std::string name, Answer answer);
   void Survey(bool serializable, const Answer& answer, std::function<std::string(const fleet::Reports&)> tell);
-  const coord::SpaceTable& table() const { return manager_.site().table(); }
+  const coord::SpaceTable& table() const { return manager_.context().table(); }
 
   const ServeConfig& config_;
   fleet::SpaceManager& manager_;

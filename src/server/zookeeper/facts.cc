@@ -109,15 +109,15 @@ std::uint64_t Facts::Folder::Bytes() const {
   return bytes;
 }
 
-Facts::Facts(const Port::Surroundings& around, frontend::zookeeper::Service& service, const Roster& roster)
-    : around_(around),
+Facts::Facts(const Port::Context& context, frontend::zookeeper::Service& service, const Roster& roster)
+    : context_(context),
       service_(service),
       roster_(roster),
-      started_ns_(around.clock.MonotonicNs()),
+      started_ns_(context.clock.MonotonicNs()),
       version_(FullVersion()),
       environment_(FindEnvironment(version_)),
-      data_{AbsolutePath(around.config.data_dir + "/" + Keyspace::kDirectory)},
-      log_{AbsolutePath(around.config.data_dir + "/wal")} {}
+      data_{AbsolutePath(context.config.data_dir + "/" + Keyspace::kDirectory)},
+      log_{AbsolutePath(context.config.data_dir + "/wal")} {}
 
 std::string_view Facts::State() const {
   if (read_only()) return "read-only";
@@ -129,9 +129,9 @@ std::string_view Facts::State() const {
 
 ServerLine Facts::OwnLine() const {
   const Roster::Servers now = roster_.Now();
-  const std::optional<ServerId> id = now.IdOf(around_.config.self);
+  const std::optional<ServerId> id = now.IdOf(context_.config.self);
   ServerLine line = id ? now.lines.at(*id) : ServerLine();
-  line.quorum = around_.config.advertise_peer;
+  line.quorum = context_.config.advertise_peer;
   return line;
 }
 
@@ -153,8 +153,8 @@ Facts::Load Facts::CountLoad() const {
 }
 
 Facts::Followers Facts::CountFollowers() const {
-  const members::GroupControl group(around_.host.group());
-  const std::set<ReplicaId> linked = around_.linked(), caught_up = group.CaughtUp();
+  const members::GroupControl group(context_.host.group());
+  const std::set<ReplicaId> linked = context_.linked(), caught_up = group.CaughtUp();
   const Roster::Servers now = roster_.Now();
   Followers followers;
   for (const auto& [id, member] : now.members) {
@@ -172,7 +172,7 @@ Facts::Followers Facts::CountFollowers() const {
 }
 
 std::vector<Facts::Client> Facts::Clients() const {
-  const std::uint64_t origin_ns = static_cast<std::uint64_t>(around_.clock.WallNs()) - around_.clock.MonotonicNs();
+  const std::uint64_t origin_ns = static_cast<std::uint64_t>(context_.clock.WallNs()) - context_.clock.MonotonicNs();
   std::vector<Client> clients;
   for (const auto& [id, connection] : service_.connections()) {
     if (connection->closed()) continue;

@@ -52,18 +52,18 @@ class Facts {
     std::uint64_t Bytes() const;
   };
 
-  Facts(const Port::Surroundings& around, frontend::zookeeper::Service& service, const Roster& roster);
+  Facts(const Port::Context& context, frontend::zookeeper::Service& service, const Roster& roster);
 
-  const Settings& settings() const { return *around_.config.zookeeper; }
+  const Settings& settings() const { return *context_.config.zookeeper; }
   const Roster& roster() const { return roster_; }
-  const coord::ZnodeTree& tree() const { return around_.host.machine().znodes().tree(); }
+  const coord::ZnodeTree& tree() const { return context_.host.machine().znodes().tree(); }
   const frontend::zookeeper::Watches& watches() const { return service_.watches(); }
   frontend::zookeeper::PortTraffic& traffic() const { return service_.traffic(); }
-  coord::ClusterView cluster() const { return around_.backend.cluster(); }
+  coord::ClusterView cluster() const { return context_.backend.cluster(); }
   std::uint64_t zxid() const { return static_cast<std::uint64_t>(cluster().revision); }
   bool serves() const { return service_.mode() != frontend::zookeeper::Service::Mode::kDown; }
   bool read_only() const { return service_.mode() == frontend::zookeeper::Service::Mode::kReadOnly; }
-  std::uint64_t uptime_ms() const { return WholeMs(around_.clock.MonotonicNs() - started_ns_); }
+  std::uint64_t uptime_ms() const { return WholeMs(context_.clock.MonotonicNs() - started_ns_); }
   int client_port() const { return settings().listen.empty() ? -1 : settings().listen.front().port; }
   const std::string& version() const { return version_; }
   const Fields& environment() const { return environment_; }
@@ -86,7 +86,7 @@ class Facts {
   void ResetClients();
 
  private:
-  const Port::Surroundings& around_;
+  const Port::Context& context_;
   frontend::zookeeper::Service& service_;
   const Roster& roster_;
   const std::uint64_t started_ns_;

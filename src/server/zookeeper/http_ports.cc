@@ -39,11 +39,11 @@ net::HttpResponse RouteMetrics(Facts& facts, std::string_view path, std::string_
 
 class HttpPorts::One final : public net::HttpService {
  public:
-  One(const Port::Surroundings& around, Facts& facts, Route route)
+  One(const Port::Context& context, Facts& facts, Route route)
       : facts_(facts),
         route_(route),
-        pacer_(around.executor, around.clock),
-        listener_(around.reactor, {.max_connections = kHttpConnectionsMax}, nullptr, this) {}
+        pacer_(context.executor, context.clock),
+        listener_(context.reactor, {.max_connections = kHttpConnectionsMax}, nullptr, this) {}
   ~One() override { listener_.Close(); }
 
   Status Listen(const env::HostPort& at) { return listener_.Listen(at.host, at.port).status(); }
@@ -66,7 +66,7 @@ class HttpPorts::One final : public net::HttpService {
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-HttpPorts::HttpPorts(const Port::Surroundings& around, Facts& facts) : around_(around), facts_(facts) {}
+HttpPorts::HttpPorts(const Port::Context& context, Facts& facts) : context_(context), facts_(facts) {}
 HttpPorts::~HttpPorts() = default;
 
 Status HttpPorts::Open() {
@@ -76,7 +76,7 @@ Status HttpPorts::Open() {
        {std::tuple(std::string("admin.serverPort"), settings.admin, &RouteCommands),
         std::tuple(std::string("metricsProvider.httpPort"), settings.metrics, &RouteMetrics)}) {
     if (address.at.port == 0) continue;
-    const Status bound = open_.emplace_back(std::make_unique<One>(around_, facts_, route))->Listen(address.at);
+    const Status bound = open_.emplace_back(std::make_unique<One>(context_, facts_, route))->Listen(address.at);
     if (!bound.ok() && address.named) return {bound.code(), key + ": " + bound.message()};
     bound.ok() ? LogInfo(key + " is open on " + address.at.ToString())
                : LogWarn(key + " stays closed: " + bound.message());

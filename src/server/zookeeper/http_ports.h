@@ -14,7 +14,7 @@ namespace quorate::server::zookeeper {
 
 class HttpPorts {
  public:
-  HttpPorts(const Port::Surroundings& around, Facts& facts);
+  HttpPorts(const Port::Context& context, Facts& facts);
   ~HttpPorts();
 
   Status Open();  // those that the settings ask for; it may be tried again
@@ -22,7 +22,7 @@ class HttpPorts {
  private:
   class One;
 
-  const Port::Surroundings& around_;
+  const Port::Context& context_;
   Facts& facts_;
   std::vector<std::unique_ptr<One>> open_;
 };

@@ -22,17 +22,17 @@ namespace {
 
 class OpenPort final : public Port {
  public:
-  explicit OpenPort(const Surroundings& around)
-      : around_(around),
-        settings_(*around.config.zookeeper),
+  explicit OpenPort(const Context& context)
+      : context_(context),
+        settings_(*context.config.zookeeper),
         service_(ServiceOptions(), MakeHooks(),
-                 {around.backend, around.host.machine().znodes(), around.executor, around.clock, around.random}) {}
+                 {context.backend, context.host.machine().znodes(), context.executor, context.clock, context.random}) {}
   ~OpenPort() override {
     for (const auto& acceptor : acceptors_) acceptor->Close();
   }
 
   void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) override {
-    const auto client = std::make_shared<Socket>(around_.reactor, std::move(stream));
+    const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream));
     client->Serve(service_);
     if (!subject.empty()) client->TakeSubject(subject);
   }
@@ -53,9 +53,9 @@ class OpenPort final : public Port {
   frontend::zookeeper::Options ServiceOptions() const {
     frontend::zookeeper::Options options = settings_.service;
     options.server_id = roster_.OwnId();
-    options.leaderless_ns = coord::ZnodeLeaderlessNs(around_.config.election_ns);
-    if (options.connections_max == 0 || options.connections_max > around_.descriptors) {
-      options.connections_max = around_.descriptors;
+    options.leaderless_ns = coord::ZnodeLeaderlessNs(context_.config.election_ns);
+    if (options.connections_max == 0 || options.connections_max > context_.descriptors) {
+      options.connections_max = context_.descriptors;
     }
     return options;
   }
@@ -70,9 +70,9 @@ class OpenPort final : public Port {
 
   Status Listen(const env::HostPort& address, bool secure = false) {
     const auto acceptor = std::make_shared<net::Acceptor>(
-        around_.reactor.context(), [this, secure](net::Acceptor::Protocol::socket socket) {
-          auto stream = std::make_unique<net::TcpStream>(around_.reactor, std::move(socket));
-          const auto client = std::make_shared<Socket>(around_.reactor, std::move(stream));
+        context_.reactor.context(), [this, secure](net::Acceptor::Protocol::socket socket) {
+          auto stream = std::make_unique<net::TcpStream>(context_.reactor, std::move(socket));
+          const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream));
           if (secure) client->RequireTls(*settings_.access.tls);
           if (!secure && settings_.access.port_unification) client->OfferTls(settings_.access.tls);
           client->Serve(service_);
@@ -85,21 +85,21 @@ class OpenPort final : public Port {
     });
   }
 
-  const Surroundings around_;
+  const Context context_;
   const Settings& settings_;
-  Roster roster_{around_};
-  Reconfig reconfig_{around_, roster_};
+  Roster roster_{context_};
+  Reconfig reconfig_{context_, roster_};
   frontend::zookeeper::Service service_;
-  Facts facts_{around_, service_, roster_};
-  HttpPorts http_{around_, facts_};
+  Facts facts_{context_, service_, roster_};
+  HttpPorts http_{context_, facts_};
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
-  Opening opening_{settings_.await_import, around_.host.machine().znodes(), around_.executor};
+  Opening opening_{settings_.await_import, context_.host.machine().znodes(), context_.executor};
 };
 
 }  // namespace
 
-Result<std::unique_ptr<Port>> Port::Open(const Surroundings& around) {
-  auto port = std::make_unique<OpenPort>(around);
+Result<std::unique_ptr<Port>> Port::Open(const Context& context) {
+  auto port = std::make_unique<OpenPort>(context);
   RETURN_IF_ERROR(port->Start());
   return std::unique_ptr<Port>(std::move(port));
 }

@@ -21,7 +21,7 @@ namespace quorate::server::zookeeper {
 
 class Port {
  public:
-  struct Surroundings {
+  struct Context {
     const ServeConfig& config;
     host::GroupHost& host;
     coord::Backend& backend;  // the host's, as the meters see it
@@ -34,7 +34,7 @@ class Port {
   };
 
   // REQUIRES config.zookeeper. It serves until it is destroyed.
-  static Result<std::unique_ptr<Port>> Open(const Surroundings& around);
+  static Result<std::unique_ptr<Port>> Open(const Context& context);
   virtual ~Port() = default;
 
   // A connection that was accepted elsewhere. `subject`: of the certificate that it has shown there, if any.

@@ -66,17 +66,17 @@ std::string_view Obstacle(const ServerLines& from, const ServerLines& to) {
 
 }  // namespace
 
-Reconfig::Reconfig(const Port::Surroundings& around, Roster& roster)
-    : around_(around), settings_(around.config.zookeeper->ensemble), roster_(roster) {}
+Reconfig::Reconfig(const Port::Context& context, Roster& roster)
+    : context_(context), settings_(context.config.zookeeper->ensemble), roster_(roster) {}
 
 void Reconfig::NoteJoiner(const env::HostPort& peer) {
-  const std::uint64_t now_ns = around_.clock.MonotonicNs();
+  const std::uint64_t now_ns = context_.clock.MonotonicNs();
   std::erase_if(joiners_, [now_ns](const auto& joiner) { return joiner.second < now_ns; });
   if (joiners_.size() < kJoinersMax) joiners_[peer.ToString()] = now_ns + kJoinerCountsNs;
 }
 
 void Reconfig::Run(Asked asked, Done done) {
-  around_.backend.ReadBarrier(
+  context_.backend.ReadBarrier(
       {}, [this, asked = std::move(asked), done = std::move(done), alive = std::weak_ptr(alive_)](const Status& read) {
         if (!alive.expired()) read.ok() ? Begin(asked, done) : done(std::nullopt);
       });
@@ -93,7 +93,7 @@ void Reconfig::Begin(const Asked& asked, const Done& done) {
                     if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
                     const bool written = std::get<coord::ZnodesChanged>(outcome->body).count > 0;
                     if (!written) return std::exchange(done_, nullptr)(overtaken);
-                    deadline_ns_ = around_.clock.MonotonicNs() + kStepPatienceNs;
+                    deadline_ns_ = context_.clock.MonotonicNs() + kStepPatienceNs;
                     Proceed();
                   });
 }
@@ -127,10 +127,10 @@ Reconfig::Code Reconfig::Judge(const Asked& asked, const Roster::Published& publ
 
 bool Reconfig::IsThere(ServerId id, const ServerLine& line) const {
   if (const auto member = from_.members.find(id); member != from_.members.end()) {
-    return member->second == around_.config.self || around_.linked().contains(member->second);
+    return member->second == context_.config.self || context_.linked().contains(member->second);
   }
   const auto joiner = joiners_.find(settings_.PeerOf(line).ToString());
-  return joiner != joiners_.end() && joiner->second >= around_.clock.MonotonicNs();
+  return joiner != joiners_.end() && joiner->second >= context_.clock.MonotonicNs();
 }
 
 // What the guards would say half way.
@@ -148,10 +148,10 @@ bool Reconfig::CanGrow() const {
 
 // The one that Roster would give it, unless that was used.
 ReplicaId Reconfig::NewMemberId(ServerId id, const ServerLine& line) const {
-  const std::vector<ReplicaId> removed = around_.host.machine().removed_members();
-  ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, around_.config.token);
+  const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
+  ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, context_.config.token);
   while (from_.IdOf(member) || std::find(removed.begin(), removed.end(), member) != removed.end()) {
-    member = ReplicaId(around_.random.Next() >> 1 | 1);
+    member = ReplicaId(context_.random.Next() >> 1 | 1);
   }
   return member;
 }
@@ -162,7 +162,7 @@ void Reconfig::PlanSteps() {
     const ReplicaId member = from_.members.at(id);
     if (!to_.contains(id)) {
       const Phase phase = line.observer || !IsThere(id, line) ? Phase::kDrop : Phase::kRemove;
-      steps_.push_back({member == around_.config.self ? Phase::kLeave : phase, member, coord::RemoveMember{member}});
+      steps_.push_back({member == context_.config.self ? Phase::kLeave : phase, member, coord::RemoveMember{member}});
     } else if (line.observer && !to_.at(id).observer) {
       steps_.push_back({Phase::kPromote, member, coord::PromoteMember{member}});
     }
@@ -171,14 +171,14 @@ void Reconfig::PlanSteps() {
     if (from_.lines.contains(id)) continue;
     const ReplicaId member = NewMemberId(id, line);
     steps_.push_back({line.observer || IsThere(id, line) ? Phase::kAdd : Phase::kAddAbsent, member,
-                      coord::AddMember{member, {PeerUrl(around_.config, settings_.PeerOf(line))}, line.observer}});
+                      coord::AddMember{member, {PeerUrl(context_.config, settings_.PeerOf(line))}, line.observer}});
   }
 }
 
 // By the table, since an attempt whose outcome was lost may have been executed.
 bool Reconfig::IsTaken(const Step& step) const {
   const bool removes = std::holds_alternative<coord::RemoveMember>(step.command);
-  for (const coord::MemberInfo& member : around_.host.machine().members()) {
+  for (const coord::MemberInfo& member : context_.host.machine().members()) {
     if (member.id == step.member) return !removes && !(step.phase == Phase::kPromote && member.learner);
   }
   return removes;
@@ -191,10 +191,10 @@ void Reconfig::Proceed() {
   }
   if (next == nullptr) return Finish(Code::kOk);
   roster_.Propose(next->command, [this](const Result<coord::CommandOutcome>& outcome) {
-    const std::uint64_t now_ns = around_.clock.MonotonicNs();
+    const std::uint64_t now_ns = context_.clock.MonotonicNs();
     if (outcome.ok()) deadline_ns_ = now_ns + kStepPatienceNs;
     if (now_ns < deadline_ns_) {  // the guards wait for who was added last
-      timer_ = around_.executor.After(outcome.ok() ? 0 : kStepAgainNs, [this] { Proceed(); });
+      timer_ = context_.executor.After(outcome.ok() ? 0 : kStepAgainNs, [this] { Proceed(); });
       return;
     }
     LogWarn("reconfig has stopped before its end: " + outcome.status().message());

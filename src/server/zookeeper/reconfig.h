@@ -25,8 +25,8 @@ class Reconfig {
   using Code = coord::ZnodeCode;
   using Done = std::function<void(std::optional<Code>)>;
 
-  Reconfig(const Port::Surroundings& around, Roster& roster);
-  ~Reconfig() { around_.executor.Cancel(timer_); }
+  Reconfig(const Port::Context& context, Roster& roster);
+  ~Reconfig() { context_.executor.Cancel(timer_); }
 
   void Run(Asked asked, Done done);  // Hooks::reconfigure
   // Somebody asks to be let in. It counts for the quorum of a new configuration.
@@ -51,7 +51,7 @@ class Reconfig {
   void Proceed();
   void Finish(std::optional<Code> code);
 
-  const Port::Surroundings& around_;
+  const Port::Context& context_;
   const EnsembleSettings& settings_;
   Roster& roster_;
   std::map<std::string, std::uint64_t> joiners_;  // until when each counts

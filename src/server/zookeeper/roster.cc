@@ -33,16 +33,16 @@ std::optional<ServerId> Roster::Servers::IdOf(ReplicaId member) const {
   return std::nullopt;
 }
 
-Roster::Roster(const Port::Surroundings& around)
-    : around_(around), settings_(around.config.zookeeper->ensemble), followed_ns_(around.clock.MonotonicNs()) {
-  timer_ = around_.executor.After(kRosterTickNs, [this] { Tick(); });
+Roster::Roster(const Port::Context& context)
+    : context_(context), settings_(context.config.zookeeper->ensemble), followed_ns_(context.clock.MonotonicNs()) {
+  timer_ = context_.executor.After(kRosterTickNs, [this] { Tick(); });
 }
 
 Roster::Servers Roster::Now(const ServerLines& preferred) const {
   ServerLines known = preferred;
   known.merge(Read().lines);
   known.insert(settings_.servers.begin(), settings_.servers.end());
-  std::vector<coord::MemberInfo> members = around_.host.backend().members();
+  std::vector<coord::MemberInfo> members = context_.host.backend().members();
   std::stable_sort(members.begin(), members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
   Servers now;
   const auto assign = [&](const coord::MemberInfo& member, ServerId id, ServerLine line) {
@@ -74,7 +74,7 @@ Roster::Servers Roster::Now(const ServerLines& preferred) const {
 }
 
 Roster::Published Roster::Read() const {
-  const std::optional<coord::Znode> node = around_.host.machine().znodes().tree().Find(coord::kConfigZnode);
+  const std::optional<coord::Znode> node = context_.host.machine().znodes().tree().Find(coord::kConfigZnode);
   if (!node) return {};
   Properties given;
   ParseJavaProperties(node->data, "", &given);
@@ -87,21 +87,21 @@ Roster::Published Roster::Read() const {
 
 ServerId Roster::OwnId() const {
   if (settings_.myid) return *settings_.myid;
-  return IsStandalone() ? 0 : Now().IdOf(around_.config.self).value_or(0);
+  return IsStandalone() ? 0 : Now().IdOf(context_.config.self).value_or(0);
 }
 
 bool Roster::IsStandalone() const {
-  return settings_.standalone_enabled && around_.host.backend().members().size() == 1;
+  return settings_.standalone_enabled && context_.host.backend().members().size() == 1;
 }
 
 std::uint64_t Roster::LeadsForNs() const {
-  return around_.clock.MonotonicNs() - followed_ns_;
+  return context_.clock.MonotonicNs() - followed_ns_;
 }
 
 void Roster::Propose(coord::CommandBody body, std::function<void(const Result<coord::CommandOutcome>&)> done) {
   coord::RequestContext context;
   context.who = coord::ServerIdentity();
-  around_.host.backend().Propose(
+  context_.host.backend().Propose(
       context, {{}, std::move(body)},
       [done = std::move(done), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
         if (alive.expired()) return;
@@ -110,11 +110,11 @@ void Roster::Propose(coord::CommandBody body, std::function<void(const Result<co
 }
 
 void Roster::Tick() {
-  timer_ = around_.executor.After(kRosterTickNs, [this] { Tick(); });
-  const std::uint64_t now_ns = around_.clock.MonotonicNs();
-  if (around_.backend.cluster().leader != around_.config.self) followed_ns_ = now_ns;
-  coord::Machine& machine = around_.host.machine();
-  if (now_ns < next_look_ns_ || !around_.host.present().now() || machine.feature_level() < coord::kZnodesLevel) return;
+  timer_ = context_.executor.After(kRosterTickNs, [this] { Tick(); });
+  const std::uint64_t now_ns = context_.clock.MonotonicNs();
+  if (context_.backend.cluster().leader != context_.config.self) followed_ns_ = now_ns;
+  coord::Machine& machine = context_.host.machine();
+  if (now_ns < next_look_ns_ || !context_.host.present().now() || machine.feature_level() < coord::kZnodesLevel) return;
   if (machine.znodes().tree().importing()) {
     rewrite_ns_ = 0;  // the old ensemble's addresses are not to stand for long
     return;
@@ -123,13 +123,13 @@ void Roster::Tick() {
   next_look_ns_ = chore ? UINT64_MAX : now_ns + kBetweenLooksNs;
   if (!chore) return;
   Propose(*std::move(chore), [this](const Result<coord::CommandOutcome>& outcome) {
-    next_look_ns_ = outcome.ok() ? 0 : around_.clock.MonotonicNs() + kBetweenLooksNs;
+    next_look_ns_ = outcome.ok() ? 0 : context_.clock.MonotonicNs() + kBetweenLooksNs;
   });
 }
 
 std::optional<coord::CommandBody> Roster::FindChore() {
-  const std::uint64_t now_ns = around_.clock.MonotonicNs();
-  const bool leads = around_.backend.cluster().leader == around_.config.self;
+  const std::uint64_t now_ns = context_.clock.MonotonicNs();
+  const bool leads = context_.backend.cluster().leader == context_.config.self;
   Published published = Read();
   const Servers now = Now();
   ServerLines wanted = IsStandalone() ? ServerLines() : now.lines;
@@ -145,28 +145,28 @@ std::optional<coord::CommandBody> Roster::FindChore() {
 
 // Its id follows from its line, so one that was removed does not come back by a file that still names it.
 std::optional<coord::AddMember> Roster::MissingObserver(const Servers& now) const {
-  const std::vector<coord::MemberInfo> members = around_.host.machine().members();
-  const std::vector<ReplicaId> removed = around_.host.machine().removed_members();
+  const std::vector<coord::MemberInfo> members = context_.host.machine().members();
+  const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
   for (const auto& [id, line] : settings_.servers) {
     if (!line.observer || now.lines.contains(id)) continue;
     const env::HostPort peer = settings_.PeerOf(line);
-    const ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, around_.config.token);
+    const ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, context_.config.token);
     const auto in_the_way = [&](const coord::MemberInfo& other) {
       return other.id == member || PeerAddressOf(other) == peer;
     };
     if (std::find(removed.begin(), removed.end(), member) != removed.end()) continue;
     if (std::any_of(members.begin(), members.end(), in_the_way)) continue;
-    return coord::AddMember{member, {PeerUrl(around_.config, peer)}, true};
+    return coord::AddMember{member, {PeerUrl(context_.config, peer)}, true};
   }
   return std::nullopt;
 }
 
 // Whether it was wrong.
 bool Roster::CorrectOwnClient(const Servers& now, ServerLines* lines) const {
-  const std::optional<ServerId> id = now.IdOf(around_.config.self);
+  const std::optional<ServerId> id = now.IdOf(context_.config.self);
   if (!id || !lines->contains(*id)) return false;
   env::HostPort& said = lines->at(*id).client;
-  const std::vector<env::HostPort>& listen = around_.config.zookeeper->listen;
+  const std::vector<env::HostPort>& listen = context_.config.zookeeper->listen;
   const auto serves = [&said](const env::HostPort& at) {
     return at.port == said.port && (at.host == said.host || IsAnyHost(at.host) || IsAnyHost(said.host));
   };

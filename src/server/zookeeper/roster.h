@@ -34,8 +34,8 @@ class Roster {
     Revision version = 0, mzxid = 0;
   };
 
-  explicit Roster(const Port::Surroundings& around);
-  ~Roster() { around_.executor.Cancel(timer_); }
+  explicit Roster(const Port::Context& context);
+  ~Roster() { context_.executor.Cancel(timer_); }
 
   // The members now, by these lines where one fits, else by the znode's, else by the file's.
   Servers Now(const ServerLines& preferred = {}) const;
@@ -53,7 +53,7 @@ class Roster {
   std::optional<coord::AddMember> MissingObserver(const Servers& now) const;
   bool CorrectOwnClient(const Servers& now, ServerLines* lines) const;
 
-  const Port::Surroundings& around_;
+  const Port::Context& context_;
   const EnsembleSettings& settings_;
   env::TimerId timer_ = 0;
   std::uint64_t followed_ns_ = 0;  // when it last did not lead

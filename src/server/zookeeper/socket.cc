@@ -89,7 +89,7 @@ void Socket::OnReadable() {
 }
 
 void Socket::OnWritable() {
-  awaits_room_ = false;
+  awaits_writable_ = false;
   Wake();
 }
 
@@ -98,7 +98,7 @@ void Socket::FlushNow() {
   if (connection == nullptr) return;
   connection->Proceed();
   ReadIfWanted();
-  if (connection->dropped() || awaits_room_) return;
+  if (connection->dropped() || awaits_writable_) return;
   if (!connection->output().empty()) {
     return reactor_.Send(shared_from_this(), *stream_, connection->output().substr(0, kSentAtOnce));
   }
@@ -110,8 +110,8 @@ void Socket::OnSent(const net::IoResult& put, std::string_view bytes) {
   if (connection_ == nullptr) return;
   if (put.state == net::IoResult::State::kClosed) return connection_->Drop();
   connection_->Sent(put.bytes);
-  awaits_room_ = put.bytes < bytes.size();
-  if (awaits_room_) return stream_->WaitWritable(shared_from_this());
+  awaits_writable_ = put.bytes < bytes.size();
+  if (awaits_writable_) return stream_->WaitWritable(shared_from_this());
   if (!connection_->output().empty() || connection_->closed()) Wake();
 }
 

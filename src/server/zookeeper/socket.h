@@ -35,7 +35,7 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   std::shared_ptr<env::TlsContext> offered_;                     // until the first byte has come
   const net::TlsStream* unnamed_ = nullptr;                      // stream_, until its certificate is taken
   std::shared_ptr<frontend::zookeeper::Connection> connection_;  // and that has this; null at the end
-  bool awaits_input_ = false, awaits_room_ = false;
+  bool awaits_input_ = false, awaits_writable_ = false;
   bool input_ended_ = false, output_ended_ = false;
 };
 

@@ -16,7 +16,7 @@ std::string Above(const std::string& path) {
   return path.substr(0, std::max<std::size_t>(path.rfind('/'), 1));
 }
 
-bool NeedsRoom(const coord::ZnodeOp& op) {
+bool NeedsQuota(const coord::ZnodeOp& op) {
   return op.type == coord::ZnodeOp::Type::kCreate || !op.data.empty();
 }
 
@@ -62,7 +62,7 @@ Result<coord::ZnodesWritten> ZnodeModel::Run(const coord::WriteZnodes& write) {
   Write& done = writes_.at(model_.envelope_.session).emplace_back();
   done.ops = write.ops;
   done.before = done.after = model_.revision();
-  if (!model_.short_of_room_.empty() && std::ranges::any_of(write.ops, NeedsRoom)) {
+  if (!model_.short_of_room_.empty() && std::ranges::any_of(write.ops, NeedsQuota)) {
     done.written.code = coord::ZnodeCode::kQuotaExceeded;
     return Status(StatusCode::kResourceExhausted, "");
   }

@@ -5,7 +5,7 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::uint64_t kRoomMax = 12 << 10;
+constexpr std::uint64_t kFreeBytesMax = 12 << 10;
 
 }  // namespace
 
@@ -16,8 +16,8 @@ void Nemesis::RefillDisk() {
   std::uint64_t at = 0;
   for (std::uint64_t steps = random_.Between(2, 8); steps > 0; --steps) {
     at += random_.Below(kSecond);
-    After(at, [this, victim, room = random_.Below(kRoomMax)] {
-      if (!stopped_) victim->LimitDisk(room);
+    After(at, [this, victim, free_bytes = random_.Below(kFreeBytesMax)] {
+      if (!stopped_) victim->LimitDisk(free_bytes);
     });
   }
   After(at + random_.Below(kSecond), [victim] { victim->UnlimitDisk(); });

@@ -274,7 +274,7 @@ StartOutcome Member::Start() {
   // It keeps no promise from before, and no client's watch goes on: all that counts is that nobody hears it.
   if (!damage_.set_back) monitor_.OnRecovered(id(), group().core());
   CheckNothingReleasedTooEarly();
-  options_.spaces ? spaces().manager().site().router.Start(group()) : life_->transport->Start(&group());
+  options_.spaces ? spaces().manager().context().router.Start(group()) : life_->transport->Start(&group());
   if (damage_.set_back) return outcome;
   probe_.Attach(machine());
   return outcome;
@@ -402,8 +402,8 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
   return opened.ok() ? StartOutcome::kRunning : Refused(opened);
 }
 
-host::Surroundings Member::Surroundings() {
-  host::Surroundings around;
+host::HostHooks Member::Surroundings() {
+  host::HostHooks around;
   around.linked = [this] { return network_.LinkedWith(id()); };
   around.knows_level = options_.knows_level;
   around.on_applied = around.on_present = [this] {

@@ -177,7 +177,7 @@ class Member {
   void CheckNothingDropped();
   replica::GroupOptions GroupOptions();
   store::MemoryEngineHooks Hooks();
-  host::Surroundings Surroundings();
+  host::HostHooks Surroundings();
   void DoChores();
 
   MemberOptions options_;

@@ -13,17 +13,17 @@ constexpr std::uint64_t kAnswerTravelsNs = 500'000'000;  // the desk's own word 
 }  // namespace
 
 std::uint64_t Calls::DefaultDue() const {
-  return commons_.site.now_ns() + commons_.site.options.host.group.request_timeout_ns;
+  return context_.space_context.now_ns() + context_.space_context.options.host.group.request_timeout_ns;
 }
 
 std::uint64_t Calls::Add(Call call) {
   Open open{std::move(call)};
   Status refused;
-  if (!ShareOf(open).Has(open.weight()) || !route_.HasRoom()) refused = coord::errors::TooManyRequests();
-  if (open.only && !commons_.site.Hears(open.only)) refused = SnapshotBrokeOff();
+  if (!ShareOf(open).Has(open.weight()) || !route_.HasCapacity()) refused = coord::errors::TooManyRequests();
+  if (open.only && !context_.space_context.Hears(open.only)) refused = SnapshotBrokeOff();
   if (route_.deleted()) refused = coord::errors::SpaceDeleted();
   if (!refused.ok()) {
-    courier_.Post([told = std::move(open.told), refused] {
+    channel_.Post([told = std::move(open.told), refused] {
       Wire nothing;
       told(refused, nothing, {});
     });
@@ -33,7 +33,7 @@ std::uint64_t Calls::Add(Call call) {
   open.due_ns = open.context.deadline_ns == 0 ? DefaultDue() : open.context.deadline_ns;
   if (open.waits) open.due_ns = UINT64_MAX;
   next_due_ns_ = std::min(next_due_ns_, open.due_ns);
-  const std::uint64_t id = ++commons_.last_id;
+  const std::uint64_t id = ++context_.last_id;
   Send(id, open_.emplace_hint(open_.end(), id, std::move(open))->second);
   return id;
 }
@@ -41,7 +41,7 @@ std::uint64_t Calls::Add(Call call) {
 void Calls::Send(std::uint64_t id, Open& call) {
   call.at = call.only ? call.only : route_.node();
   if (!call.at) return;
-  const std::uint64_t left_ns = call.due_ns - std::min(call.due_ns, commons_.site.now_ns());
+  const std::uint64_t left_ns = call.due_ns - std::min(call.due_ns, context_.space_context.now_ns());
   route_.Send(call.at, Encode(call.say, id, route_.seen(), left_ns, call.context) + call.body);
 }
 
@@ -97,7 +97,7 @@ void Calls::OnLost(ReplicaId node) {
 }
 
 void Calls::Tick() {
-  const std::uint64_t now_ns = commons_.site.now_ns();
+  const std::uint64_t now_ns = context_.space_context.now_ns();
   if (now_ns < next_due_ns_) return;
   next_due_ns_ = UINT64_MAX;
   const auto late = [&](Open& call) {

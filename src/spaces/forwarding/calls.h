@@ -27,8 +27,8 @@ class Calls {
     ReplicaId only = {};  // whatever the route is
   };
 
-  Calls(Courier& courier, Route& route, Share& asked, Share& watches)
-      : courier_(courier), route_(route), asked_(asked), watches_(watches) {}
+  Calls(SpaceChannel& channel, Route& route, Share& asked, Share& watches)
+      : channel_(channel), route_(route), asked_(asked), watches_(watches) {}
 
   std::uint64_t Add(Call call);
   // Tells `why`, and returns the node that has the call, if one does.
@@ -54,8 +54,8 @@ class Calls {
   ReplicaId Finish(std::uint64_t id, const Status& status, Wire& in);
   std::vector<std::uint64_t> Select(const std::function<bool(Open&)>& which);
 
-  Courier& courier_;
-  Commons& commons_ = courier_.commons();
+  SpaceChannel& channel_;
+  ForwardingContext& context_ = channel_.context();
   Route& route_;
   Share& asked_;
   Share& watches_;

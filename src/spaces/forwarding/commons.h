@@ -20,22 +20,22 @@
 
 namespace quorate::fleet::remote {
 
-class Desk;
+class ForwardingServer;
 
 inline constexpr std::uint64_t kTickNs = 100'000'000;
 inline constexpr std::uint64_t kRequestBytes = 2048;  // what one weighs besides its own: so their number is bounded too
 
-struct Commons {
-  Site& site;
+struct ForwardingContext {
+  SpaceContext& space_context;
   ReplicaSet& replicas;
-  Lanes::Receiver& receiver;
-  Lanes lanes{site.router, Channel::kRemote, site.node.executor, receiver};
+  FairMux::Receiver& receiver;
+  FairMux mux{space_context.router, Channel::kRemote, space_context.node.executor, receiver};
 
   Pool asked{.size = 256 << 20, .least = 8 * kRequestBytes};  // by this node's clients; more is refused
   // With this node's copies, which may all send it over one link; more waits, at the desks in `hungry`.
   Pool proposed{.size = 32 << 20, .least = 2 * kRequestBytes};
   Pool watches{.size = 1 << 20, .least = 16};  // and waits for tickets
-  std::list<std::shared_ptr<Desk*>> hungry = {};
+  std::list<std::shared_ptr<ForwardingServer*>> hungry = {};
   bool feeds = false;
 
   std::atomic<std::uint64_t> last_id = 0;

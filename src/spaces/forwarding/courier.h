@@ -14,31 +14,31 @@
 
 namespace quorate::fleet::remote {
 
-class Courier {
+class SpaceChannel {
  public:
   using Receiver = std::function<void(ReplicaId node, const Bytes& message)>;
 
-  Courier(Commons& commons, GroupId group, Receiver receiver)
-      : commons_(commons), group_(group), strand_(commons.site.StrandOf(group)), receiver_(std::move(receiver)) {}
+  SpaceChannel(ForwardingContext& context, GroupId group, Receiver receiver)
+      : context_(context), group_(group), strand_(context.space_context.StrandOf(group)), receiver_(std::move(receiver)) {}
 
-  Commons& commons() const { return commons_; }
+  ForwardingContext& context() const { return context_; }
   GroupId group() const { return group_; }
   edge::Strand& strand() const { return *strand_; }
   LinkId LinkOf(ReplicaId node) const;
 
   void Post(std::function<void()> task) const;
   // This node's own desk hears it at once, so that nothing overtakes it; what that says comes in a later turn.
-  void ToDesk(ReplicaId node, std::string message);
-  void FromDesk(ReplicaId node, std::string message);
+  void SendToServer(ReplicaId node, std::string message);
+  void SendFromServer(ReplicaId node, std::string message);
   void Deliver(ReplicaId node, const Bytes& message);  // at home: what a lane has brought
 
-  bool HasRoom(ReplicaId node) const { return strand_->offloaded() || commons_.lanes.HasRoom(node, group_); }
+  bool HasCapacity(ReplicaId node) const { return strand_->offloaded() || context_.mux.HasCapacity(node, group_); }
   bool IsCrowded(ReplicaId node) const;  // more would only wait
 
  private:
   void Send(ReplicaId node, std::string message);
 
-  Commons& commons_;
+  ForwardingContext& context_;
   const GroupId group_;
   const std::shared_ptr<edge::Strand> strand_;
   const Receiver receiver_;

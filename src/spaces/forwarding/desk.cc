@@ -22,67 +22,67 @@ Status SnapshotBrokeOff() {
   return Status::Unavailable("quorate: the copy that this snapshot was read from is gone: begin again");
 }
 
-void Desk::Call::Tell(std::string message) const {
-  Desk* const at = *desk;
-  if (at != nullptr && at->courier_.LinkOf(node) == link) at->courier_.FromDesk(node, std::move(message));
+void ForwardingServer::Call::Tell(std::string message) const {
+  ForwardingServer* const at = *server;
+  if (at != nullptr && at->channel_.LinkOf(node) == link) at->channel_.SendFromServer(node, std::move(message));
 }
 
-void Desk::Call::Answer(const Status& status, const std::string& body) const {
-  if (*desk != nullptr) Tell(Encode(Say::kAnswer, id, (*desk)->view(), status) + body);
+void ForwardingServer::Call::Answer(const Status& status, const std::string& body) const {
+  if (*server != nullptr) Tell(Encode(Say::kAnswer, id, (*server)->view(), status) + body);
 }
 
-void Desk::Call::Answer(const Result<coord::Answer>& read) const {
+void ForwardingServer::Call::Answer(const Result<coord::Answer>& read) const {
   read.ok() ? Answer(Status(), Encode(kFits, *read)) : Answer(read.status());
 }
 
 // ---- guests
 
-void Desk::OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in) {
+void ForwardingServer::OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in) {
   if (say >= Say::kPropose) {
-    Call call{self_, node, courier_.LinkOf(node), id};
+    Call call{self_, node, channel_.LinkOf(node), id};
     std::uint64_t left_ns = 0;
     if (in.Get(&call.seen, &left_ns, &call.context)) {
-      call.context.deadline_ns = commons_.site.now_ns() + std::min(left_ns, kLongestCallNs);
+      call.context.deadline_ns = context_.space_context.now_ns() + std::min(left_ns, kLongestCallNs);
       OnCall(call, say, in);
     }
     if (!in.ok()) call.Answer(Unreadable());
     return;
   }
   if (say == Say::kEnter) {
-    if (!serves()) return courier_.FromDesk(node, Encode(Say::kNotHere, kNoId));
-    guests_.try_emplace(node, courier_, *replica_, node);
+    if (!serves()) return channel_.SendFromServer(node, Encode(Say::kNotHere, kNoId));
+    subscribers_.try_emplace(node, channel_, *replica_, node);
     return Show(view());
   }
   if (say == Say::kDrop) downloads_.erase({node, id});
-  const auto guest = guests_.find(node);
-  if (guest == guests_.end()) return;  // and was told so
-  if (say == Say::kWatch) guest->second.Watch(id, in);
-  if (say == Say::kTaken) guest->second.OnTaken(id, in);
-  if (say == Say::kDrop) guest->second.Drop(id);
-  if (say == Say::kLeave) guests_.erase(guest);
+  const auto subscriber = subscribers_.find(node);
+  if (subscriber == subscribers_.end()) return;  // and was told so
+  if (say == Say::kWatch) subscriber->second.Watch(id, in);
+  if (say == Say::kTaken) subscriber->second.OnTaken(id, in);
+  if (say == Say::kDrop) subscriber->second.Drop(id);
+  if (say == Say::kLeave) subscribers_.erase(subscriber);
 }
 
-void Desk::OnLost(ReplicaId node) {
-  guests_.erase(node);
+void ForwardingServer::OnLost(ReplicaId node) {
+  subscribers_.erase(node);
   std::erase_if(downloads_, [node](const auto& download) { return download.first.first == node; });
 }
 
-void Desk::OnDrained() {
-  for (auto& [node, guest] : guests_) guest.OnDrained();
+void ForwardingServer::OnDrained() {
+  for (auto& [node, subscriber] : subscribers_) subscriber.OnDrained();
 }
 
-void Desk::Mark() {
-  for (auto& [node, guest] : guests_) guest.Mark();
+void ForwardingServer::Mark() {
+  for (auto& [node, subscriber] : subscribers_) subscriber.Mark();
 }
 
-void Desk::Dismiss() {
+void ForwardingServer::Dismiss() {
   Mark();
-  for (const auto& [node, guest] : guests_) courier_.FromDesk(node, Encode(Say::kNotHere, kNoId));
-  guests_.clear();
+  for (const auto& [node, subscriber] : subscribers_) channel_.SendFromServer(node, Encode(Say::kNotHere, kNoId));
+  subscribers_.clear();
   for (const Proposal& proposal : std::exchange(waiting_, {})) proposal.call.NotHere();
 }
 
-void Desk::SetReplica(Replica* replica) {
+void ForwardingServer::SetReplica(Replica* replica) {
   Dismiss();
   for (const auto& [name, download] : downloads_) {
     if (download.reading) download.reading->Answer(SnapshotBrokeOff());
@@ -92,57 +92,57 @@ void Desk::SetReplica(Replica* replica) {
   replica_ = replica;
 }
 
-coord::ClusterView Desk::view() const {
+coord::ClusterView ForwardingServer::view() const {
   if (replica_ == nullptr) return shown_;
   coord::ClusterView now = replica_->view();
   now.applied = std::max(now.applied, replica_->host().machine().applied());
   return now;
 }
 
-void Desk::Show(const coord::ClusterView& now) {
+void ForwardingServer::Show(const coord::ClusterView& now) {
   shown_ = now;
-  for (const auto& [node, guest] : guests_) {
-    if (node != commons_.site.self) courier_.FromDesk(node, Encode(Say::kView, kNoId, now));
+  for (const auto& [node, subscriber] : subscribers_) {
+    if (node != context_.space_context.self) channel_.SendFromServer(node, Encode(Say::kView, kNoId, now));
   }
 }
 
-void Desk::OnApplied() {
+void ForwardingServer::OnApplied() {
   if (!HasOthers()) return;
   const coord::ClusterView now = view();
   if (now.auth_enabled != shown_.auth_enabled || now.leader != shown_.leader) Show(now);
 }
 
-void Desk::Tick() {
+void ForwardingServer::Tick() {
   if (!serves()) return Dismiss();
-  const std::uint64_t now_ns = commons_.site.now_ns();
+  const std::uint64_t now_ns = context_.space_context.now_ns();
   std::erase_if(waiting_, [now_ns](const Proposal& proposal) {
     const bool late = now_ns >= proposal.call.context.deadline_ns;
     if (late) proposal.call.Answer(coord::errors::TooManyRequests());
     return late;
   });
-  if (hungry_ && !courier_.strand().offloaded()) FeedSoon();  // spaces that are lent do not say when they have made room
+  if (hungry_ && !channel_.strand().offloaded()) FeedSoon();  // spaces that are lent do not say when they have made room
   if (!HasOthers()) return;
   OnDrained();  // a busy lane may have room without ever being empty
   const coord::ClusterView now = view();
   if (now.leader != shown_.leader || now.applied != shown_.applied) Show(now);
 }
 
-bool Desk::idle() const {
+bool ForwardingServer::idle() const {
   return self_.use_count() == 1 && !HasOthers() && downloads_.empty();
 }
 
-std::size_t Desk::held() const {
+std::size_t ForwardingServer::held() const {
   std::size_t all = downloads_.size() + waiting_.size();
-  for (const auto& [node, guest] : guests_) all += guest.held();
+  for (const auto& [node, subscriber] : subscribers_) all += subscriber.held();
   return all;
 }
 
 // ---- calls
 
-void Desk::OnCall(const Call& call, Say say, Wire& in) {
+void ForwardingServer::OnCall(const Call& call, Say say, Wire& in) {
   if (say == Say::kPiece) return NextPiece(call, in);
-  if (!serves() || !guests_.contains(call.node)) return call.NotHere();
-  if (!courier_.HasRoom(call.node)) return call.Answer(coord::errors::TooManyRequests());
+  if (!serves() || !subscribers_.contains(call.node)) return call.NotHere();
+  if (!channel_.HasCapacity(call.node)) return call.Answer(coord::errors::TooManyRequests());
   const auto answer = [call](const Status& status) { call.Answer(status); };
   switch (say) {
     case Say::kPropose:
@@ -159,32 +159,32 @@ void Desk::OnCall(const Call& call, Say say, Wire& in) {
     case Say::kMoveLeader:
       if (!replica_->leads()) return answer(coord::errors::NotLeader());
       if (ReplicaId to; in.Get(&to)) {
-        to == commons_.site.self ? answer({}) : replica_->MoveLeader(to, call.context.deadline_ns, answer);
+        to == context_.space_context.self ? answer({}) : replica_->MoveLeader(to, call.context.deadline_ns, answer);
       }
       return;
     case Say::kProgress:
-      if (std::vector<std::uint64_t> ids; in.Get(&ids)) call.Answer({}, Encode(guests_.at(call.node).Progress(ids)));
+      if (std::vector<std::uint64_t> ids; in.Get(&ids)) call.Answer({}, Encode(subscribers_.at(call.node).Progress(ids)));
       return;
     default:
       in.Require(false);
   }
 }
 
-Done Desk::Then(const Call& call, std::function<void()> then) {
+Done ForwardingServer::Then(const Call& call, std::function<void()> then) {
   return [this, call, then = std::move(then)](const Status& status) {
-    if (*call.desk == nullptr) return;
+    if (*call.server == nullptr) return;
     if (!serves()) return call.NotHere();
     status.ok() ? then() : call.Answer(status);
   };
 }
 
 // What the asker has seen was decided, so a barrier brings the copy at least so far.
-void Desk::CatchUp(const Call& call, bool barrier, Done done) {
+void ForwardingServer::CatchUp(const Call& call, bool barrier, Done done) {
   if (!barrier && view().applied >= call.seen) return done({});
   backend().ReadBarrier(call.context, std::move(done));
 }
 
-void Desk::Read(const Call& call, Wire& in) {
+void ForwardingServer::Read(const Call& call, Wire& in) {
   bool barrier = false, if_small = false;
   coord::Query query;
   in(barrier, if_small, query);
@@ -200,7 +200,7 @@ void Desk::Read(const Call& call, Wire& in) {
           }));
 }
 
-void Desk::ReadNow(const Call& call, coord::Query query) {
+void ForwardingServer::ReadNow(const Call& call, coord::Query query) {
   const std::int64_t quota_bytes = replica_->quota_bytes();
   replica_->NoteRead();
   backend().Read(call.context, std::move(query), [call, quota_bytes](Result<coord::Answer> read) {
@@ -212,16 +212,16 @@ void Desk::ReadNow(const Call& call, coord::Query query) {
 }
 
 // A copy that is behind would take a ticket of which it has not heard for one that has ended.
-void Desk::Await(const Call& call, coord::AwaitTicket query) {
-  if (!guests_.at(call.node).Expect(call.id, query.ticket)) return;
+void ForwardingServer::Await(const Call& call, coord::AwaitTicket query) {
+  if (!subscribers_.at(call.node).Expect(call.id, query.ticket)) return;
   CatchUp(call, false, [this, call, query = std::move(query)](const Status& passed) {
-    if (*call.desk == nullptr || courier_.LinkOf(call.node) != call.link || !guests_.contains(call.node)) return;
+    if (*call.server == nullptr || channel_.LinkOf(call.node) != call.link || !subscribers_.contains(call.node)) return;
     if (!passed.ok()) return call.NotHere();
-    guests_.at(call.node).Await(call.id, call.context, query, [call](const auto& news) { call.Answer(news); });
+    subscribers_.at(call.node).Await(call.id, call.context, query, [call](const auto& news) { call.Answer(news); });
   });
 }
 
-void Desk::NextPiece(const Call& call, Wire& in) {
+void ForwardingServer::NextPiece(const Call& call, Wire& in) {
   std::pair<ReplicaId, std::uint64_t> name(call.node, 0);
   std::optional<coord::SnapshotFormat> format;
   in(name.second, format);
@@ -246,7 +246,7 @@ void Desk::NextPiece(const Call& call, Wire& in) {
 
 // ---- proposals
 
-void Desk::Propose(const Call& call, Wire& in) {
+void ForwardingServer::Propose(const Call& call, Wire& in) {
   Proposal proposal{call, {}, kRequestBytes + in.in()->rest().size()};
   bool if_small = false;
   if (!in.Get(&if_small, &proposal.command)) return;
@@ -260,14 +260,14 @@ void Desk::Propose(const Call& call, Wire& in) {
   Hunger();
 }
 
-bool Desk::ProposeNext() {
+bool ForwardingServer::ProposeNext() {
   if (waiting_.empty() || !proposed_.Has(waiting_.front().bytes)) return false;
   Proposal next = std::move(waiting_.front());
   waiting_.pop_front();
   proposed_.Take(next.bytes);
   backend().Propose(next.call.context, std::move(next.command),
                     [this, call = next.call, bytes = next.bytes](const Result<coord::CommandOutcome>& outcome) {
-                      if (*call.desk == nullptr) return;
+                      if (*call.server == nullptr) return;
                       EndTurn(bytes);
                       if (outcome.ok()) return call.Answer({}, Encode(kFits, *outcome));
                       if (!serves() && !coord::MayHaveHappened(outcome.status())) return call.NotHere();
@@ -276,42 +276,42 @@ bool Desk::ProposeNext() {
   return true;
 }
 
-void Desk::Hunger() {
+void ForwardingServer::Hunger() {
   if (waiting_.empty() || std::exchange(hungry_, true)) return;
-  if (!courier_.strand().offloaded()) return commons_.hungry.push_back(self_);
-  courier_.strand().ReturnToMain([self = self_] {
-    (*self)->commons_.hungry.push_back(self);
+  if (!channel_.strand().offloaded()) return context_.hungry.push_back(self_);
+  channel_.strand().ReturnToMain([self = self_] {
+    (*self)->context_.hungry.push_back(self);
     (*self)->FeedSoon();
   });
 }
 
 // One proposal each, round and round, until nobody has room.
-void Desk::Feed(Commons& commons) {
-  commons.feeds = false;
-  for (std::size_t in_vain = 0; in_vain < commons.hungry.size();) {
-    Desk& desk = **commons.hungry.front();
-    commons.hungry.pop_front();
-    desk.hungry_ = false;
-    in_vain = desk.ProposeNext() || desk.waiting_.empty() ? 0 : in_vain + 1;
-    desk.Hunger();
+void ForwardingServer::Feed(ForwardingContext& context) {
+  context.feeds = false;
+  for (std::size_t in_vain = 0; in_vain < context.hungry.size();) {
+    ForwardingServer& server = **context.hungry.front();
+    context.hungry.pop_front();
+    server.hungry_ = false;
+    in_vain = server.ProposeNext() || server.waiting_.empty() ? 0 : in_vain + 1;
+    server.Hunger();
   }
 }
 
-bool Desk::TakeTurn(std::uint64_t bytes) {
+bool ForwardingServer::TakeTurn(std::uint64_t bytes) {
   if (hungry_ || !proposed_.Has(bytes)) return false;
   proposed_.Take(bytes);
   return true;
 }
 
-void Desk::EndTurn(std::uint64_t bytes) {
+void ForwardingServer::EndTurn(std::uint64_t bytes) {
   proposed_.Give(bytes);
-  if (!courier_.strand().offloaded()) FeedSoon();
+  if (!channel_.strand().offloaded()) FeedSoon();
 }
 
-void Desk::FeedSoon() {
-  if (commons_.hungry.empty() || std::exchange(commons_.feeds, true)) return;
-  commons_.site.node.executor.Post([&commons = commons_, alive = std::weak_ptr(commons_.alive)] {
-    if (!alive.expired()) Feed(commons);
+void ForwardingServer::FeedSoon() {
+  if (context_.hungry.empty() || std::exchange(context_.feeds, true)) return;
+  context_.space_context.node.executor.Post([&context = context_, alive = std::weak_ptr(context_.alive)] {
+    if (!alive.expired()) Feed(context);
   });
 }
 

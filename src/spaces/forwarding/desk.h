@@ -19,10 +19,10 @@
 
 namespace quorate::fleet::remote {
 
-class Desk {
+class ForwardingServer {
  public:
-  explicit Desk(Courier& courier) : courier_(courier), replica_(commons_.replicas.Find(courier.group())) {}
-  ~Desk() { *self_ = nullptr; }
+  explicit ForwardingServer(SpaceChannel& channel) : channel_(channel), replica_(context_.replicas.Find(channel.group())) {}
+  ~ForwardingServer() { *self_ = nullptr; }
 
   void OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in);
   void OnLost(ReplicaId node);
@@ -45,7 +45,7 @@ class Desk {
 
  private:
   struct Call {
-    std::shared_ptr<Desk*> desk;
+    std::shared_ptr<ForwardingServer*> server;
     ReplicaId node;
     LinkId link;
     std::uint64_t id = 0;
@@ -71,14 +71,14 @@ class Desk {
   bool ProposeNext();
   void Hunger();
   void FeedSoon();
-  static void Feed(Commons& commons);
+  static void Feed(ForwardingContext& context);
   void Read(const Call& call, Wire& in);
   void ReadNow(const Call& call, coord::Query query);
   void Await(const Call& call, coord::AwaitTicket query);
   void NextPiece(const Call& call, Wire& in);
   void Show(const coord::ClusterView& now);
   void Dismiss();
-  bool HasOthers() const { return guests_.size() > guests_.count(commons_.site.self); }
+  bool HasOthers() const { return subscribers_.size() > subscribers_.count(context_.space_context.self); }
   coord::Backend& backend() const { return replica_->host().backend(); }
 
   struct Download {
@@ -86,16 +86,16 @@ class Desk {
     std::optional<Call> reading;
   };
 
-  Courier& courier_;
-  Commons& commons_ = courier_.commons();
+  SpaceChannel& channel_;
+  ForwardingContext& context_ = channel_.context();
   Replica* replica_;
   coord::ClusterView shown_;
-  Share proposed_{commons_.proposed};
+  Share proposed_{context_.proposed};
   std::list<Proposal> waiting_;
   bool hungry_ = false;
-  std::map<ReplicaId, Guest> guests_;
+  std::map<ReplicaId, RemoteSubscriber> subscribers_;
   std::map<std::pair<ReplicaId, std::uint64_t>, Download> downloads_;  // they go on when their node has left
-  const std::shared_ptr<Desk*> self_ = std::make_shared<Desk*>(this);  // held by what is under way
+  const std::shared_ptr<ForwardingServer*> self_ = std::make_shared<ForwardingServer*>(this);  // held by what is under way
 };
 
 Status Unreadable();

@@ -16,19 +16,19 @@ BegunWatch BeginWatch(Replica& replica, const coord::RequestContext& context, co
   return begun;
 }
 
-Guest::~Guest() {
+RemoteSubscriber::~RemoteSubscriber() {
   while (!feeds_.empty()) Drop(feeds_.begin()->first);
   while (!waits_.empty()) Drop(waits_.begin()->first);
 }
 
-void Guest::Drop(std::uint64_t id) {
+void RemoteSubscriber::Drop(std::uint64_t id) {
   if (const auto feed = feeds_.extract(id)) machine().watches().Cancel(feed.mapped().handle);
   if (const auto wait = waits_.extract(id)) machine().locks().Stop(wait.mapped());
 }
 
 // ---- watches
 
-void Guest::Watch(std::uint64_t id, Wire& in) {
+void RemoteSubscriber::Watch(std::uint64_t id, Wire& in) {
   coord::RequestContext context;
   coord::WatchRequest request;
   Revision seen = 0;
@@ -42,25 +42,25 @@ void Guest::Watch(std::uint64_t id, Wire& in) {
   Tell(Encode(Say::kBegun, id, begun.status, begun.revision));
 }
 
-void Guest::Feed::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
+void RemoteSubscriber::Feed::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
   std::string message = Encode(Say::kEvents, static_cast<std::uint64_t>(id), revision, events);
   under_way += message.size();
-  guest.Tell(std::move(message));
+  subscriber.Tell(std::move(message));
 }
 
-void Guest::Feed::OnCompacted(std::int64_t id, Revision compact_revision) {
-  guest.Tell(Encode(Say::kCompacted, static_cast<std::uint64_t>(id), compact_revision));
-  guest.feeds_.erase(static_cast<std::uint64_t>(id));
+void RemoteSubscriber::Feed::OnCompacted(std::int64_t id, Revision compact_revision) {
+  subscriber.Tell(Encode(Say::kCompacted, static_cast<std::uint64_t>(id), compact_revision));
+  subscriber.feeds_.erase(static_cast<std::uint64_t>(id));
 }
 
-bool Guest::Feed::CanTake() const {
+bool RemoteSubscriber::Feed::CanTake() const {
   if (under_way >= kWatchWindowBytes) return false;
-  if (!guest.courier_.IsCrowded(guest.node_)) return true;
-  guest.lane_was_full_ = true;
+  if (!subscriber.channel_.IsCrowded(subscriber.node_)) return true;
+  subscriber.was_congested_ = true;
   return false;
 }
 
-void Guest::OnTaken(std::uint64_t id, Wire& in) {
+void RemoteSubscriber::OnTaken(std::uint64_t id, Wire& in) {
   std::uint64_t bytes = 0;
   const auto feed = feeds_.find(id);
   if (!in.Get(&bytes) || feed == feeds_.end()) return;
@@ -68,11 +68,11 @@ void Guest::OnTaken(std::uint64_t id, Wire& in) {
   replica_.host().backend().ResumeWatches();
 }
 
-void Guest::OnDrained() {
-  if (std::exchange(lane_was_full_, false)) replica_.host().backend().ResumeWatches();
+void RemoteSubscriber::OnDrained() {
+  if (std::exchange(was_congested_, false)) replica_.host().backend().ResumeWatches();
 }
 
-std::optional<Revision> Guest::Progress(const std::vector<std::uint64_t>& ids) const {
+std::optional<Revision> RemoteSubscriber::Progress(const std::vector<std::uint64_t>& ids) const {
   for (const std::uint64_t id : ids) {
     const auto feed = feeds_.find(id);
     if (feed == feeds_.end() || !machine().watches().Synced(feed->second.handle)) return std::nullopt;
@@ -80,7 +80,7 @@ std::optional<Revision> Guest::Progress(const std::vector<std::uint64_t>& ids) c
   return machine().revision();
 }
 
-void Guest::Mark() {
+void RemoteSubscriber::Mark() {
   std::vector<std::uint64_t> behind;
   for (const auto& [id, feed] : feeds_) {
     if (!machine().watches().Synced(feed.handle)) behind.push_back(id);
@@ -90,15 +90,15 @@ void Guest::Mark() {
 
 // ---- tickets
 
-bool Guest::Expect(std::uint64_t id, coord::TicketId ticket) {
+bool RemoteSubscriber::Expect(std::uint64_t id, coord::TicketId ticket) {
   return waits_.try_emplace(id, coord::StopAwaiting{ticket, 0}).second;
 }
 
-void Guest::Await(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
+void RemoteSubscriber::Await(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
                   std::function<void(Result<coord::Answer>)> done) {
   const auto wait = waits_.find(id);
   if (wait == waits_.end() || wait->second.listener != 0) return;
-  query.listener = wait->second.listener = ++courier_.commons().last_id;
+  query.listener = wait->second.listener = ++channel_.context().last_id;
   replica_.host().backend().Read(
       context, std::move(query),
       [this, id, done = std::move(done), alive = std::weak_ptr(alive_)](Result<coord::Answer> news) {

@@ -27,12 +27,12 @@ struct BegunWatch {
 BegunWatch BeginWatch(Replica& replica, const coord::RequestContext& context, coord::WatchRequest request, Revision seen,
                       coord::WatchSink* sink);
 
-class Guest {
+class RemoteSubscriber {
  public:
-  Guest(Courier& courier, Replica& replica, ReplicaId node) : courier_(courier), replica_(replica), node_(node) {}
-  ~Guest();
-  Guest(const Guest&) = delete;
-  Guest& operator=(const Guest&) = delete;
+  RemoteSubscriber(SpaceChannel& channel, Replica& replica, ReplicaId node) : channel_(channel), replica_(replica), node_(node) {}
+  ~RemoteSubscriber();
+  RemoteSubscriber(const RemoteSubscriber&) = delete;
+  RemoteSubscriber& operator=(const RemoteSubscriber&) = delete;
 
   void Watch(std::uint64_t id, Wire& in);
   void OnTaken(std::uint64_t id, Wire& in);
@@ -49,25 +49,25 @@ class Guest {
 
  private:
   struct Feed final : coord::WatchSink {
-    explicit Feed(Guest& of) : guest(of) {}
+    explicit Feed(RemoteSubscriber& of) : subscriber(of) {}
     void OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) override;
     void OnCompacted(std::int64_t id, Revision compact_revision) override;
     bool CanTake() const override;
 
-    Guest& guest;
+    RemoteSubscriber& subscriber;
     coord::WatchHandle handle = 0;
     std::uint64_t under_way = 0;
   };
 
-  void Tell(std::string message) { courier_.FromDesk(node_, std::move(message)); }
+  void Tell(std::string message) { channel_.SendFromServer(node_, std::move(message)); }
   coord::Machine& machine() const { return replica_.host().machine(); }
 
-  Courier& courier_;
+  SpaceChannel& channel_;
   Replica& replica_;
   const ReplicaId node_;
   std::map<std::uint64_t, Feed> feeds_;
   std::map<std::uint64_t, coord::StopAwaiting> waits_;
-  bool lane_was_full_ = false;
+  bool was_congested_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -19,7 +19,7 @@
 
 namespace quorate::fleet::remote {
 
-class Lanes final : private ChannelListener {
+class FairMux final : private ChannelListener {
  public:
   static constexpr std::uint64_t kWindowBytes = 2 << 20;
   static constexpr std::uint64_t kPieceBytes = 64 << 10;
@@ -27,31 +27,31 @@ class Lanes final : private ChannelListener {
   class Receiver {
    public:
     virtual ~Receiver() = default;
-    virtual void OnMessage(ReplicaId node, GroupId lane, const Bytes& message) = 0;
+    virtual void OnMessage(ReplicaId node, GroupId group, const Bytes& message) = 0;
     virtual void OnLost(ReplicaId node) = 0;  // the link has gone, or is another one
     virtual void OnSilent(ReplicaId) {}
     virtual void OnDrained(GroupId) {}
   };
 
-  Lanes(Router& router, Channel channel, env::Executor& executor, Receiver& receiver);
-  ~Lanes() override;
+  FairMux(Router& router, Channel channel, env::Executor& executor, Receiver& receiver);
+  ~FairMux() override;
 
-  void Send(ReplicaId node, GroupId lane, std::string message);  // dropped when there is no link
-  std::uint64_t Waiting(ReplicaId node, GroupId lane) const;     // bytes
-  bool IsCrowded(ReplicaId node, GroupId lane) const {
-    return Waiting(node, lane) >= kWindowBytes || !HasRoom(node, lane);
+  void Send(ReplicaId node, GroupId group, std::string message);  // dropped when there is no link
+  std::uint64_t Waiting(ReplicaId node, GroupId group) const;     // bytes
+  bool IsCrowded(ReplicaId node, GroupId group) const {
+    return Waiting(node, group) >= kWindowBytes || !HasCapacity(node, group);
   }
-  bool HasRoom(ReplicaId node, GroupId lane) const;  // by its share of what may wait for all
+  bool HasCapacity(ReplicaId node, GroupId group) const;  // by its share of what may wait for all
 
  private:
-  struct Lane {
-    explicit Lane(Pool& pool) : bytes(pool) {}
+  struct Queue {
+    explicit Queue(Pool& pool) : bytes(pool) {}
     Share bytes;
     std::list<std::string> messages;
     std::size_t sent = 0;  // of the first
   };
   struct Link {
-    std::map<GroupId, Lane> lanes;  // none is empty
+    std::map<GroupId, Queue> queues;  // none is empty
     GroupId last;                   // whose turn it was
     std::uint64_t unconfirmed = 0, to_confirm = 0;
     std::map<GroupId, std::string> arriving;
@@ -61,7 +61,7 @@ class Lanes final : private ChannelListener {
   void OnLinkUp(ReplicaId node) override { OnLinkDown(node); }
   void OnLinkDown(ReplicaId node) override;
   void OnSilent(ReplicaId node) override { receiver_.OnSilent(node); }
-  const Lane* Find(ReplicaId node, GroupId lane) const;
+  const Queue* Find(ReplicaId node, GroupId group) const;
   void FlushSoon();
   void Flush(ReplicaId node, Link& link);
   void AddPiece(Link& link, Writer* frame);

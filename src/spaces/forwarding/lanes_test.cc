@@ -9,10 +9,10 @@ namespace quorate::fleet::remote {
 namespace {
 
 // A node whose link leads back to itself.
-struct RemoteLanes : testing::Test, env::Transport, env::TransportListener, Lanes::Receiver {
+struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, FairMux::Receiver {
   static constexpr ReplicaId kPeer{2};
 
-  RemoteLanes() {
+  FairMuxTest() {
     router.Start(*this);
     router.OnLinkUp(kPeer, LinkId(1), {});
   }
@@ -37,33 +37,33 @@ struct RemoteLanes : testing::Test, env::Transport, env::TransportListener, Lane
 
   env::ManualExecutor executor;
   Router router{*this, 1};
-  Lanes lanes{router, Channel::kRemote, executor, *this};
+  FairMux mux{router, Channel::kRemote, executor, *this};
   std::vector<Bytes> frames;
   std::vector<std::size_t> sizes;
 };
 
-TEST_F(RemoteLanes, ATurnsMessagesAreOneFrame) {
-  lanes.Send(kPeer, GroupId(7), "a");
-  lanes.Send(kPeer, GroupId(8), "bc");
+TEST_F(FairMuxTest, ATurnsMessagesAreOneFrame) {
+  mux.Send(kPeer, GroupId(7), "a");
+  mux.Send(kPeer, GroupId(8), "bc");
   executor.RunDue();
   ASSERT_EQ(frames.size(), 1U);
   EXPECT_EQ(Hex(frames[0]), "630400070101610801026263");
 }
 
-TEST_F(RemoteLanes, ALargeMessageHoldsUpItsOwnLaneOnly) {
-  constexpr std::size_t kLarge = 4 * Lanes::kWindowBytes;
-  lanes.Send(kPeer, GroupId(7), std::string(kLarge, 'x'));
-  lanes.Send(kPeer, GroupId(7), "a");
-  lanes.Send(kPeer, GroupId(8), "bc");
-  while (const std::size_t bytes = Carry()) EXPECT_LE(bytes, Lanes::kWindowBytes + 2 * Lanes::kPieceBytes);
+TEST_F(FairMuxTest, ALargeMessageHoldsUpItsOwnLaneOnly) {
+  constexpr std::size_t kLarge = 4 * FairMux::kWindowBytes;
+  mux.Send(kPeer, GroupId(7), std::string(kLarge, 'x'));
+  mux.Send(kPeer, GroupId(7), "a");
+  mux.Send(kPeer, GroupId(8), "bc");
+  while (const std::size_t bytes = Carry()) EXPECT_LE(bytes, FairMux::kWindowBytes + 2 * FairMux::kPieceBytes);
   EXPECT_EQ(sizes, (std::vector<std::size_t>{2, kLarge, 1}));
 }
 
-TEST_F(RemoteLanes, NothingOfALostLinkReachesTheNext) {
-  lanes.Send(kPeer, GroupId(7), std::string(2 * Lanes::kWindowBytes, 'x'));
+TEST_F(FairMuxTest, NothingOfALostLinkReachesTheNext) {
+  mux.Send(kPeer, GroupId(7), std::string(2 * FairMux::kWindowBytes, 'x'));
   Carry();
   router.OnLinkUp(kPeer, LinkId(2), {});
-  lanes.Send(kPeer, GroupId(7), "a");
+  mux.Send(kPeer, GroupId(7), "a");
   Carry();
   EXPECT_EQ(sizes, std::vector<std::size_t>{1});
 }

@@ -17,9 +17,9 @@ LogIndex Route::seen() const {
 }
 
 coord::ClusterView Route::view() const {
-  coord::ClusterView view = here() != nullptr ? desk_.view() : view_;
+  coord::ClusterView view = here() != nullptr ? server_.view() : view_;
   view.cluster = ClusterId(group_.value);
-  view.self = commons_.site.self;
+  view.self = context_.space_context.self;
   view.revision = std::max(view.revision, seen_revision_);
   // Who cannot know has each call admitted by a copy.
   view.auth_enabled = view.auth_enabled || !node_ || view.applied < seen_;
@@ -39,19 +39,19 @@ void Route::OnView(ReplicaId from, const coord::ClusterView& view) {
 }
 
 ReplicaId Route::Best(const coord::Space* row) const {
-  const Site& site = commons_.site;
+  const SpaceContext& space_context = context_.space_context;
   const auto may = [&](ReplicaId node) {
-    return node && !shunned_.contains(node) && (node == site.self ? desk_.serves() : site.Hears(node));
+    return node && !shunned_.contains(node) && (node == space_context.self ? server_.serves() : space_context.Hears(node));
   };
-  if (row == nullptr) return may(site.self) ? site.self : ReplicaId();  // the table is behind
+  if (row == nullptr) return may(space_context.self) ? space_context.self : ReplicaId();  // the table is behind
   if (row->phase == coord::Space::Phase::kRestoring) return {};
   for (const std::vector<ReplicaId>* replicas : {&row->wanted, &row->leaving}) {
-    for (const ReplicaId node : {site.self, entering_, view_.leader, node_}) {
+    for (const ReplicaId node : {space_context.self, entering_, view_.leader, node_}) {
       if (coord::ReplicaOnNode(node, *replicas) && may(node)) return node;
     }
     // Each time from another one on, or the first two would take turns for ever.
     for (std::size_t i = 0; i < replicas->size(); ++i) {
-      const ReplicaId node = site.NodeOf((*replicas)[(i + ticks_ / kPatienceTicks) % replicas->size()]);
+      const ReplicaId node = space_context.NodeOf((*replicas)[(i + ticks_ / kPatienceTicks) % replicas->size()]);
       if (may(node)) return node;
     }
   }
@@ -60,8 +60,8 @@ ReplicaId Route::Best(const coord::Space* row) const {
 
 void Route::Look() {
   if (deleted_) return;
-  if (courier_.strand().offloaded()) return courier_.strand().ReturnToMain();  // its tick looks there
-  const coord::Space* row = commons_.site.table().Find(group_);
+  if (channel_.strand().offloaded()) return channel_.strand().ReturnToMain();  // its tick looks there
+  const coord::Space* row = context_.space_context.table().Find(group_);
   table_knows_ = table_knows_ || row != nullptr;
   if (!table_knows_) AskWhetherDeleted();
   deleted_ = row == nullptr ? table_knows_ : row->phase == coord::Space::Phase::kForced;
@@ -71,7 +71,7 @@ void Route::Look() {
   entering_ = best;
   ticks_entering_ = 0;
   Send(best, Encode(Say::kEnter, kNoId));
-  if (best == commons_.site.self) Take(best);
+  if (best == context_.space_context.self) Take(best);
 }
 
 void Route::OnTableChanged() {
@@ -81,7 +81,7 @@ void Route::OnTableChanged() {
 
 void Route::AskWhetherDeleted() {
   if (std::exchange(asks_table_, true)) return;
-  commons_.site.first_group.backend().ReadBarrier({}, [this, alive = std::weak_ptr(alive_)](const Status& passed) {
+  context_.space_context.first_group.backend().ReadBarrier({}, [this, alive = std::weak_ptr(alive_)](const Status& passed) {
     if (alive.expired()) return;
     asks_table_ = false;
     if (!passed.ok()) return;
@@ -91,7 +91,7 @@ void Route::AskWhetherDeleted() {
 }
 
 void Route::Leave() {
-  if (node_ == commons_.site.self) See(node_, desk_.view());
+  if (node_ == context_.space_context.self) See(node_, server_.view());
   if (node_) Send(std::exchange(node_, {}), Encode(Say::kLeave, kNoId));
 }
 
@@ -119,7 +119,7 @@ void Route::OnRefused(ReplicaId node) {
 }
 
 void Route::Tick() {
-  if (courier_.strand().offloaded()) return;
+  if (channel_.strand().offloaded()) return;
   shunned_.erase(std::exchange(expected_, {}));
   if (!node_ && ticks_leaderless_ > 1) view_.leader = {};  // not while it only goes from one copy to the next
   if (++ticks_ % kPatienceTicks == 0 || (!node_ && !entering_)) shunned_.clear();

@@ -18,18 +18,18 @@ namespace quorate::fleet::remote {
 
 class Route {
  public:
-  Route(Courier& courier, Desk& desk, std::function<void()> changed)
-      : courier_(courier), desk_(desk), changed_(std::move(changed)) {}
+  Route(SpaceChannel& channel, ForwardingServer& server, std::function<void()> changed)
+      : channel_(channel), server_(server), changed_(std::move(changed)) {}
 
   ReplicaId node() const { return node_; }  // 0: there is none now
-  Replica* here() const { return node_ == commons_.site.self ? desk_.replica() : nullptr; }
+  Replica* here() const { return node_ == context_.space_context.self ? server_.replica() : nullptr; }
   bool deleted() const { return deleted_; }
   bool steady() const { return node_ && !entering_ && !asks_table_; }
   LogIndex seen() const;
   Revision seen_revision() const { return seen_revision_; }
   coord::ClusterView view() const;
-  void Send(ReplicaId to, std::string message) const { courier_.ToDesk(to, std::move(message)); }
-  bool HasRoom() const { return courier_.HasRoom(node_); }
+  void Send(ReplicaId to, std::string message) const { channel_.SendToServer(to, std::move(message)); }
+  bool HasCapacity() const { return channel_.HasCapacity(node_); }
 
   void Look();
   void OnTableChanged();
@@ -45,10 +45,10 @@ class Route {
   void Take(ReplicaId node);
   void AskWhetherDeleted();
 
-  Courier& courier_;
-  Commons& commons_ = courier_.commons();
-  const GroupId group_ = courier_.group();
-  Desk& desk_;
+  SpaceChannel& channel_;
+  ForwardingContext& context_ = channel_.context();
+  const GroupId group_ = channel_.group();
+  ForwardingServer& server_;
   const std::function<void()> changed_;
   ReplicaId node_, entering_;
   std::set<ReplicaId> shunned_;

@@ -72,15 +72,15 @@ Calls::Call ReadingOf(const coord::RequestContext& context, const coord::Query& 
 void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command command,
                            std::function<void(Result<coord::CommandOutcome>)> done) {
   if (const char* why = WhyNotThroughASpace(command.body)) {
-    return courier_.Post([done = std::move(done), why] { done(Status::FailedPrecondition(why)); });
+    return channel_.Post([done = std::move(done), why] { done(Status::FailedPrecondition(why)); });
   }
   if (Replica* replica = route_.here()) {
-    if (const std::uint64_t bytes = WeightOf(command); desk_.TakeTurn(bytes)) {
+    if (const std::uint64_t bytes = WeightOf(command); server_.TakeTurn(bytes)) {
       return replica->host().backend().Propose(
           context, std::move(command),
           [this, self = self_, bytes, done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
             if (*self == nullptr) return;
-            desk_.EndTurn(bytes);
+            server_.EndTurn(bytes);
             RecordFormerReplicaView();
             done(std::move(outcome));
           });
@@ -110,13 +110,13 @@ void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command 
 
 // It has answered what it was asked before the route left it.
 void SpaceBackend::RecordFormerReplicaView() {
-  if (route_.here() == nullptr) route_.See(commons_.site.self, desk_.view());
+  if (route_.here() == nullptr) route_.See(context_.space_context.self, server_.view());
 }
 
 // ---- reads
 
 coord::Backend* SpaceBackend::Readable() const {
-  Replica* replica = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? desk_.replica() : route_.here();
+  Replica* replica = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? server_.replica() : route_.here();
   return replica != nullptr && replica->host().machine().applied() >= route_.seen() ? &replica->host().backend() : nullptr;
 }
 
@@ -132,7 +132,7 @@ void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) 
   replica->host().backend().ReadBarrier(context, [this, self = self_, context, done = std::move(done)](Status passed) {
     if (*self == nullptr) return;
     asked_.Give(kRequestBytes);
-    if (!passed.ok() && !desk_.serves()) return Ask(Say::kBarrier, context, {}, done);
+    if (!passed.ok() && !server_.serves()) return Ask(Say::kBarrier, context, {}, done);
     RecordFormerReplicaView();
     done(std::move(passed));
   });
@@ -156,7 +156,7 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query
 
 void SpaceBackend::ReadHere(coord::Backend& here, const coord::RequestContext& context, coord::Query&& query,
                             std::function<void(Result<coord::Answer>)>&& done) {
-  desk_.replica()->NoteRead();
+  server_.replica()->NoteRead();
   here.Read(context, std::move(query), std::move(done));
 }
 
@@ -211,10 +211,10 @@ void SpaceBackend::Stop(const coord::StopAwaiting& stop) {
 
 // All nodes, since each serves the space; clients pass over learners.
 std::vector<coord::MemberInfo> SpaceBackend::Members() const {
-  std::vector<coord::MemberInfo> nodes = commons_.site.first_group.backend().members();
-  const coord::Space* row = commons_.site.table().Find(group_);
+  std::vector<coord::MemberInfo> nodes = context_.space_context.first_group.backend().members();
+  const coord::Space* row = context_.space_context.table().Find(group_);
   for (coord::MemberInfo& node : nodes) {
-    node.client_urls = row != nullptr && commons_.addresses ? commons_.addresses(*row, node) : coord::Names();
+    node.client_urls = row != nullptr && context_.addresses ? context_.addresses(*row, node) : coord::Names();
     node.learner = false;
   }
   return nodes;
@@ -238,7 +238,7 @@ void SpaceBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to
 }
 
 Result<std::unique_ptr<coord::SnapshotDownload>> SpaceBackend::OpenSnapshot(coord::SnapshotFormat format) {
-  return {std::make_unique<Download>(Hold(), route_, calls_, ++commons_.last_id, format)};
+  return {std::make_unique<Download>(Hold(), route_, calls_, ++context_.last_id, format)};
 }
 
 // ---- what happens
@@ -258,7 +258,7 @@ void SpaceBackend::OnMessage(ReplicaId node, const Bytes& message) {
   Say say = Say::kEnter;
   std::uint64_t id = kNoId;
   if (!in.Get(&say, &id)) return;
-  if (say < Say::kView) return desk_.OnMessage(node, say, id, in);
+  if (say < Say::kView) return server_.OnMessage(node, say, id, in);
   if (say >= Say::kBegun) {
     if (node == route_.node()) watches_.OnMessage(say, id, in, message.size());
     return;
@@ -287,30 +287,30 @@ void SpaceBackend::OnRoute() {
 
 void SpaceBackend::Publish() {
   if (hub_) hub_->Publish();
-  if (!strand().offloaded() && commons_.on_view) commons_.on_view(group_);
+  if (!strand().offloaded() && context_.on_view) context_.on_view(group_);
 }
 
 void SpaceBackend::OnReplicaStopping() {
-  desk_.SetReplica(nullptr);
-  route_.Shun(commons_.site.self);
+  server_.SetReplica(nullptr);
+  route_.Shun(context_.space_context.self);
 }
 
 void SpaceBackend::OnApplied() {
-  if (desk_.replica() == nullptr) return;
-  desk_.OnApplied();
-  if (desk_.replica()->host().machine().compact_revision() != marked_compaction_) Mark();
+  if (server_.replica() == nullptr) return;
+  server_.OnApplied();
+  if (server_.replica()->host().machine().compact_revision() != marked_compaction_) Mark();
   Publish();
 }
 
 void SpaceBackend::Mark() {
-  marked_compaction_ = desk_.replica()->host().machine().compact_revision();
-  desk_.Mark();
+  marked_compaction_ = server_.replica()->host().machine().compact_revision();
+  server_.Mark();
   watches_.Mark();
 }
 
 bool SpaceBackend::Dozes() {
   const Replica* replica = route_.here();
-  if ((ticks_ + 1) % kDozeTicks == 0 || replica == nullptr || replica->stirred() || !calls_.empty() || !desk_.idle())
+  if ((ticks_ + 1) % kDozeTicks == 0 || replica == nullptr || replica->stirred() || !calls_.empty() || !server_.idle())
     return false;
   ++ticks_;
   return true;
@@ -318,15 +318,15 @@ bool SpaceBackend::Dozes() {
 
 bool SpaceBackend::Tick() {
   route_.Tick();
-  desk_.Tick();
+  server_.Tick();
   calls_.Tick();
   watches_.Wake();  // a sink that was full by what others on its connection hold is not told when they have let go
-  if (++ticks_ % kMarkTicks == 0 && desk_.replica() != nullptr) {
-    const Revision revision = desk_.replica()->host().machine().revision();
+  if (++ticks_ % kMarkTicks == 0 && server_.replica() != nullptr) {
+    const Revision revision = server_.replica()->host().machine().revision();
     if (std::exchange(marked_, revision) != revision) Mark();
   }
   Publish();
-  if (self_.use_count() > 1 || !calls_.empty() || !watches_.empty() || !desk_.idle()) used_at_ = ticks_;
+  if (self_.use_count() > 1 || !calls_.empty() || !watches_.empty() || !server_.idle()) used_at_ = ticks_;
   return ticks_ < used_at_ + kUnusedTicks;
 }
 

@@ -20,7 +20,7 @@ namespace quorate::fleet::remote {
 
 class SpaceBackend final : public coord::Backend, public edge::FastPath {
  public:
-  SpaceBackend(Commons& commons, GroupId group) : commons_(commons), group_(group) {}
+  SpaceBackend(ForwardingContext& context, GroupId group) : context_(context), group_(group) {}
   ~SpaceBackend() override { *self_ = nullptr; }
 
   void Propose(const coord::RequestContext& context, coord::Command command,
@@ -50,8 +50,8 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
 
   // ---- from the home thread, lent or not
   std::shared_ptr<coord::Backend> Hold();
-  edge::Strand& strand() const { return courier_.strand(); }
-  Courier& courier() { return courier_; }
+  edge::Strand& strand() const { return channel_.strand(); }
+  SpaceChannel& channel() { return channel_; }
   edge::MainThreadHub& hub();  // it has one when it is lent
 
   void OnMessage(ReplicaId node, const Bytes& message);
@@ -60,7 +60,7 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
   void OnReplicaStopping();
   bool Dozes();  // through this tick: its copy here sleeps, and nothing is under way
   bool Tick();   // false: nobody has used it for a while
-  Desk& desk() { return desk_; }
+  ForwardingServer& server() { return server_; }
   Route& route() { return route_; }
   Calls& calls() { return calls_; }
 
@@ -79,15 +79,15 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
   void Publish();
   void Mark();
 
-  Commons& commons_;
+  ForwardingContext& context_;
   const GroupId group_;
-  Share asked_{commons_.asked};
-  Share watching_{commons_.watches};
-  Courier courier_{commons_, group_, std::bind_front(&SpaceBackend::OnMessage, this)};
-  Desk desk_{courier_};
-  Route route_{courier_, desk_, [this] { OnRoute(); }};
-  Calls calls_{courier_, route_, asked_, watching_};
-  Watches watches_{commons_, route_, calls_, watching_};
+  Share asked_{context_.asked};
+  Share watching_{context_.watches};
+  SpaceChannel channel_{context_, group_, std::bind_front(&SpaceBackend::OnMessage, this)};
+  ForwardingServer server_{channel_};
+  Route route_{channel_, server_, [this] { OnRoute(); }};
+  Calls calls_{channel_, route_, asked_, watching_};
+  Watches watches_{context_, route_, calls_, watching_};
   std::map<std::pair<coord::TicketId, std::uint64_t>, std::uint64_t> waits_;  // their calls, by ticket and listener
   std::optional<edge::MainThreadHub> hub_;
   Revision marked_ = 0, marked_compaction_ = 0;

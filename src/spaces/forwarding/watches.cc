@@ -37,7 +37,7 @@ coord::WatchHandle Watches::Add(const coord::RequestContext& context, coord::Wat
     return 0;
   }
   share_.Take(1);
-  const coord::WatchHandle handle = ++commons_.last_id;
+  const coord::WatchHandle handle = ++context_.last_id;
   Watch& watch = watches_[handle];
   watch.all = this;
   watch.handle = handle;
@@ -58,7 +58,7 @@ void Watches::Begin(Watch& watch) {
     watch.at = begun.handle;
     return OnBegun(watch, begun.status, begun.revision);
   }
-  watch.at = ++commons_.last_id;
+  watch.at = ++context_.last_id;
   watch.taken_bytes = 0;
   away_[watch.at] = &watch;
   route_.Send(route_.node(), Encode(Say::kWatch, watch.at, context, watch.request, route_.seen_revision()));

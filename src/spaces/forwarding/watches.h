@@ -20,8 +20,8 @@ namespace quorate::fleet::remote {
 
 class Watches {
  public:
-  Watches(Commons& commons, Route& route, Calls& calls, Share& share)
-      : commons_(commons), route_(route), calls_(calls), share_(share) {}
+  Watches(ForwardingContext& context, Route& route, Calls& calls, Share& share)
+      : context_(context), route_(route), calls_(calls), share_(share) {}
   ~Watches();
 
   // As coord::Backend's. Without a route a new watch waits for one; in a deleted space it hears nothing more.
@@ -62,7 +62,7 @@ class Watches {
   void OnEvents(Watch& watch, Wire& in, std::size_t bytes);
   void Withdraw(Watch& watch);
 
-  Commons& commons_;
+  ForwardingContext& context_;
   Route& route_;
   Calls& calls_;
   Share& share_;

@@ -21,7 +21,7 @@ class SpaceManager {
   // Then copies().Open(), then site().router.Start().
   SpaceManager(const SpaceManagerOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
         host::GroupHost& first_group)
-      : site_{options,
+      : context_{options,
               options.host.self.id,
               node,
               store,
@@ -32,13 +32,13 @@ class SpaceManager {
   void OnApplied() { replicas_.Look(); }  // of group 1, and when its tables are of the present
   // With group 1's chores.
   void Tick() {
-    if (!site_.table().all().empty() || !replicas_.all().empty()) site_.router.Beat();
+    if (!context_.table().all().empty() || !replicas_.all().empty()) context_.router.Beat();
     replicas_.Look();
     repairer_.Tick();
     budget_.Tick();
   }
 
-  Site& site() { return site_; }
+  SpaceContext& context() { return context_; }
   ReplicaSet& replicas() { return replicas_; }
   ReplicaRepairer& repairer() { return repairer_; }
   StatusCollector& status_collector() { return status_collector_; }
@@ -50,12 +50,12 @@ class SpaceManager {
     return 2 + group.core.election_ticks * group.tick_ns / kBeatNs;
   }
 
-  Site site_;
-  ReplicaSet replicas_{site_};
-  Budget budget_{site_, replicas_};
-  ReplicaRepairer repairer_{site_};
-  StatusCollector status_collector_{site_, replicas_};
-  Admin admin_{site_, repairer_, status_collector_};
+  SpaceContext context_;
+  ReplicaSet replicas_{context_};
+  Budget budget_{context_, replicas_};
+  ReplicaRepairer repairer_{context_};
+  StatusCollector status_collector_{context_, replicas_};
+  Admin admin_{context_, repairer_, status_collector_};
 };
 
 }  // namespace quorate::fleet

@@ -82,7 +82,7 @@ void SpaceRestorer::Begin(coord::Space asked, bool replace, std::function<void(R
     if (!row.ok()) return ended(row.status());
     *group = row->group;
     restores_.at(*group)->waiting = ended;
-    site_.Put(*std::move(row), Then(*group, &SpaceRestorer::OnAdded));
+    context_.Put(*std::move(row), Then(*group, &SpaceRestorer::OnAdded));
   };
   manager_.admin().OnTable(
       attempt, [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
@@ -95,19 +95,19 @@ Result<coord::Space> SpaceRestorer::PrepareRestore(coord::Space asked, bool repl
   }
   Result<coord::Space> row = manager_.admin().NewRow(std::move(asked));
   if (!row.ok()) return row;
-  const ReplicaId replica = coord::MakeReplicaId(site_.self, row->generation);
+  const ReplicaId replica = coord::MakeReplicaId(context_.self, row->generation);
   row->phase = coord::Space::Phase::kRestoring;
   row->first = row->voters = row->wanted = {replica};
   auto restore = std::make_shared<Restore>();
   restore->spec = SpecOf(*row, replica);
-  if (replace && site_.table().Named(row->name) != nullptr) {
+  if (replace && context_.table().Named(row->name) != nullptr) {
     row->name += kReplacing;
     row->ports.clear();
   }
-  Result<std::unique_ptr<store::Engine>> engine = site_.store.Open(row->group, LogIndex(1));
+  Result<std::unique_ptr<store::Engine>> engine = context_.store.Open(row->group, LogIndex(1));
   if (!engine.ok()) return engine.status();
   restore->engine = std::make_unique<Quarantine>(*std::move(engine));
-  coord::MachineOptions options = site_.options.machine;
+  coord::MachineOptions options = context_.options.machine;
   options.group = row->group;
   Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(options), *restore->engine);
   if (!machine.ok()) return machine.status();
@@ -121,7 +121,7 @@ Result<coord::Space> SpaceRestorer::PrepareRestore(coord::Space asked, bool repl
 Done SpaceRestorer::Then(GroupId group, void (SpaceRestorer::*step)(GroupId, const Status&)) {
   return [this, group, step, restore = std::weak_ptr(restores_.at(group))](const Status& status) {
     if (restore.expired()) return;
-    site_.node.executor.Post([this, group, step, restore, status] {
+    context_.node.executor.Post([this, group, step, restore, status] {
       if (!restore.expired()) (this->*step)(group, status);
     });
   };
@@ -141,7 +141,7 @@ void SpaceRestorer::Add(GroupId group, std::string_view bytes, Done done) {
 }
 
 Status SpaceRestorer::Take(Restore& restore, std::string_view bytes) const {
-  if (site_.node.log.low_on_room()) return Status::ResourceExhausted("quorate: this node's disk is full");
+  if (context_.node.log.low_on_room()) return Status::ResourceExhausted("quorate: this node's disk is full");
   RETURN_IF_ERROR(restore.reader.Add(bytes));
   const std::optional<replica::SnapshotHeader>& header = restore.reader.header();
   if (restore.sink != nullptr || !header) return {};
@@ -155,7 +155,7 @@ Status SpaceRestorer::Take(Restore& restore, std::string_view bytes) const {
 void SpaceRestorer::OnAdded(GroupId group, const Status& status) {
   if (!status.ok()) return GiveUp(group, status);
   Restore& restore = *restores_.at(group);
-  restore.fed_ns = site_.now_ns();
+  restore.fed_ns = context_.now_ns();
   if (!restore.reader.complete()) return std::exchange(restore.waiting, nullptr)({});
   restore.sink->Finish(restore.reader.header()->state_hash, Then(group, &SpaceRestorer::OnWhole));
 }
@@ -163,7 +163,7 @@ void SpaceRestorer::OnAdded(GroupId group, const Status& status) {
 void SpaceRestorer::OnWhole(GroupId group, const Status& status) {
   Restore& restore = *restores_.at(group);
   const Status good =
-      status.ok() ? ValidateRestoredState(*restore.machine, site_.first_group.machine().feature_level()) : status;
+      status.ok() ? ValidateRestoredState(*restore.machine, context_.first_group.machine().feature_level()) : status;
   if (!good.ok()) return GiveUp(group, good);
   const ReplicaSpec spec = restore.spec;
   const Done done = restore.waiting;
@@ -186,20 +186,20 @@ void SpaceRestorer::Tick() {
   for (auto at = restores_.begin(); at != restores_.end();) {
     const auto& [group, restore] = *at++;
     if (restore->waiting) continue;
-    const coord::Space* row = site_.table().Find(group);
+    const coord::Space* row = context_.table().Find(group);
     const bool wanted = row != nullptr && row->phase == coord::Space::Phase::kRestoring;
-    if (wanted && site_.now_ns() < restore->fed_ns + kWiltsAfterNs) continue;
+    if (wanted && context_.now_ns() < restore->fed_ns + kWiltsAfterNs) continue;
     GiveUp(group, Status::Unavailable(wanted ? "the rest of its snapshot does not come" : "it was deleted"));
   }
-  if (awaited_ != 0 || !site_.TableIsOfThisLife() || settled_at_ == site_.table().changes()) return;
-  settled_at_ = site_.table().changes();
-  for (const auto& [group, row] : site_.table().all()) {
+  if (awaited_ != 0 || !context_.TableIsOfThisLife() || settled_at_ == context_.table().changes()) return;
+  settled_at_ = context_.table().changes();
+  for (const auto& [group, row] : context_.table().all()) {
     if (row.phase != coord::Space::Phase::kRestoring) continue;
     settled_at_ = 0;
     if (manager_.replicas().Find(group) == nullptr) continue;
     coord::Space space = row;
     if (space.name.ends_with(kReplacing)) space.name.resize(space.name.size() - kReplacing.size());
-    const coord::Space* named = site_.table().Named(space.name);
+    const coord::Space* named = context_.table().Named(space.name);
     const GroupId holder = named == nullptr ? group : named->group;
     ++awaited_;
     manager_.status_collector().Take(holder, [this, alive = std::weak_ptr(alive_), space, holder](const Reports& reports) {
@@ -213,15 +213,15 @@ void SpaceRestorer::Tick() {
 
 // Where one is replaced, both rows are proposed together. If the first is refused so is the second, for its name.
 void SpaceRestorer::LetServe(coord::Space space, bool old_is_led) {
-  const coord::Space* restoring_row = site_.table().Find(space.group);
+  const coord::Space* restoring_row = context_.table().Find(space.group);
   if (restoring_row == nullptr || restoring_row->version != space.version) return;
   const auto put = [this](coord::Space row) {
     ++awaited_;
-    site_.Put(std::move(row), [this, alive = std::weak_ptr(alive_)](const Status&) {
+    context_.Put(std::move(row), [this, alive = std::weak_ptr(alive_)](const Status&) {
       if (!alive.expired()) --awaited_;
     });
   };
-  if (const coord::Space* named = site_.table().Named(space.name); named != nullptr && named->group != space.group) {
+  if (const coord::Space* named = context_.table().Named(space.name); named != nullptr && named->group != space.group) {
     coord::Space old = *named;
     old.name = ReplacedName(old.name, old.group);
     space.ports = std::exchange(old.ports, {});

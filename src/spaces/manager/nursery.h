@@ -24,7 +24,7 @@ std::string ReplacedName(const std::string& name, GroupId group);
 
 class SpaceRestorer {
  public:
-  explicit SpaceRestorer(SpaceManager& manager) : manager_(manager), site_(manager.site()) {}
+  explicit SpaceRestorer(SpaceManager& manager) : manager_(manager), context_(manager.context()) {}
 
   // `asked` as for Admin::Create.
   void Begin(coord::Space asked, bool replace, std::function<void(Result<GroupId>)> done);
@@ -44,7 +44,7 @@ class SpaceRestorer {
   void LetServe(coord::Space space, bool old_is_led);
 
   SpaceManager& manager_;
-  Site& site_;
+  SpaceContext& context_;
   std::map<GroupId, std::shared_ptr<Restore>> restores_;
   std::uint64_t settled_at_ = 0;  // the table's changes() when it had no planted space
   std::size_t awaited_ = 0;

@@ -34,7 +34,7 @@ void SpaceScheduler::ReclaimAll() {
 
 void SpaceScheduler::Notice(Replica& replica) {
   if (!lends()) return;
-  if (states_.empty()) first_group_ = {RequestsOf(commons_.site.first_group)};
+  if (states_.empty()) first_group_ = {RequestsOf(context_.space_context.first_group)};
   const auto [state, fresh] = states_.try_emplace(replica.spec().group);
   if (fresh) state->second.rate = {replica.requests()};
   state->second.noticed = true;
@@ -47,8 +47,8 @@ void SpaceScheduler::Tick() {
     Measure(group, state);
     if (state.space != nullptr) claims.push_back(&state.claim);
   }
-  const OffloadOptions& options = commons_.site.options.offload;
-  Place(claims, first_group_.Measure(RequestsOf(commons_.site.first_group)), reactors_.size(), options);
+  const OffloadOptions& options = context_.space_context.options.offload;
+  Place(claims, first_group_.Measure(RequestsOf(context_.space_context.first_group)), reactors_.size(), options);
   if (++ticks_ % kRateTicks == 0) Even(claims, reactors_.size(), options);
   for (auto at = states_.begin(); at != states_.end();) {
     auto& [group, state] = *at;
@@ -61,11 +61,11 @@ void SpaceScheduler::Tick() {
 void SpaceScheduler::Measure(GroupId group, SpaceState& state) {
   if (state.offloaded_to != 0 && !state.space->strand().offloaded()) {
     OnReturned(group, state);
-    state.rest_ticks = commons_.site.options.offload.rest_ticks;
+    state.rest_ticks = context_.space_context.options.offload.rest_ticks;
   }
-  const Replica* replica = commons_.replicas.Find(group);
+  const Replica* replica = context_.replicas.Find(group);
   state.claim.load = replica == nullptr ? 0 : state.rate.Measure(replica->requests());
-  if (state.space == nullptr && state.claim.load >= commons_.site.options.offload.space_load) {
+  if (state.space == nullptr && state.claim.load >= context_.space_context.options.offload.space_load) {
     state.space = &open_(group);
     state.hold = state.space->Hold();
   }
@@ -87,14 +87,14 @@ void SpaceScheduler::Follow(GroupId group, SpaceState& state) {
     return space.strand().Reclaim();
   }
   if (state.offloaded_to != 0) return Visit(group, state);
-  if (space.strand().TakeWasKept()) state.rest_ticks = commons_.site.options.offload.rest_ticks;
+  if (space.strand().TakeWasKept()) state.rest_ticks = context_.space_context.options.offload.rest_ticks;
   if (state.rest_ticks > 0) {
     --state.rest_ticks;
-  } else if (reactor != 0 && !space.strand().kept() && commons_.site.TableIsOfThisLife() && IsSteady(space)) {
-    space.desk().replica()->Offload(*reactors_[reactor - 1], [&space] { space.OnApplied(); });
+  } else if (reactor != 0 && !space.strand().kept() && context_.space_context.TableIsOfThisLife() && IsSteady(space)) {
+    space.server().replica()->Offload(*reactors_[reactor - 1], [&space] { space.OnApplied(); });
     state.offloaded_to = reactor;
     ++offload_count_;
-  } else if (reactor == 0 && state.claim.load < commons_.site.options.offload.space_load) {
+  } else if (reactor == 0 && state.claim.load < context_.space_context.options.offload.space_load) {
     state.space = nullptr;
     state.hold = nullptr;
   }
@@ -103,7 +103,7 @@ void SpaceScheduler::Follow(GroupId group, SpaceState& state) {
 // Home's observers have missed what it applied.
 void SpaceScheduler::OnReturned(GroupId group, SpaceState& state) {
   state.offloaded_to = 0;
-  if (Replica* replica = commons_.replicas.Find(group)) commons_.replicas.TellApplied(*replica);
+  if (Replica* replica = context_.replicas.Find(group)) context_.replicas.TellApplied(*replica);
 }
 
 // In the place of its tick at home. It may have been recalled when this runs, and its copy may have ended.
@@ -113,20 +113,20 @@ void SpaceScheduler::Visit(GroupId group, SpaceState& state) {
     std::optional<Replica::Figures> figures;
     if (space.strand().offloaded()) {
       space.Tick();
-      if (IsSteady(space)) figures = space.desk().replica()->Look();
+      if (IsSteady(space)) figures = space.server().replica()->Look();
     }
     space.strand().RunOnMain([this, group, &state, figures = std::move(figures)] {
       state.visited = false;
       if (!state.space->strand().offloaded()) return;
-      figures ? commons_.replicas.OnReport(group, *figures) : state.space->strand().Reclaim();
+      figures ? context_.replicas.OnReport(group, *figures) : state.space->strand().Reclaim();
     });
   });
 }
 
 bool SpaceScheduler::IsSteady(SpaceBackend& space) const {
   const Replica* replica = space.route().here();
-  return replica != nullptr && space.route().steady() && !space.desk().hungry() && replica->IsSteady() &&
-         !across::NeedsResolver(replica->host(), commons_.site.node.clock);
+  return replica != nullptr && space.route().steady() && !space.server().hungry() && replica->IsSteady() &&
+         !across::NeedsResolver(replica->host(), context_.space_context.node.clock);
 }
 
 OffloadCounts SpaceScheduler::counts() const {

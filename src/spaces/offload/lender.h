@@ -19,7 +19,7 @@ namespace quorate::fleet::remote {
 
 class SpaceScheduler {
  public:
-  SpaceScheduler(Commons& commons, std::function<SpaceBackend&(GroupId)> open) : commons_(commons), open_(std::move(open)) {}
+  SpaceScheduler(ForwardingContext& context, std::function<SpaceBackend&(GroupId)> open) : context_(context), open_(std::move(open)) {}
 
   void UseReactors(std::vector<env::Executor*> reactors);  // in the place of the former ones
   bool lends() const { return !reactors_.empty(); }
@@ -51,7 +51,7 @@ class SpaceScheduler {
   void Visit(GroupId group, SpaceState& state);
   bool IsSteady(SpaceBackend& space) const;
 
-  Commons& commons_;
+  ForwardingContext& context_;
   const std::function<SpaceBackend&(GroupId)> open_;
   std::vector<env::Executor*> reactors_;
   std::map<GroupId, SpaceState> states_;

@@ -75,20 +75,20 @@ void Admin::OnTable(std::function<void(Done)> attempt, Done done, int attempts) 
               alive](const Status& passed) {
     if (alive.expired()) return;
     if (!passed.ok()) return done(passed);
-    if (site_.first_group.machine().feature_level() >= coord::kSpacesLevel) {
+    if (context_.first_group.machine().feature_level() >= coord::kSpacesLevel) {
       return attempt([done, again, attempts](const Status& status) {
         coord::ReasonOf(status) == coord::Reason::kFleetChanged&& attempts > 1 ? again() : done(status);
       });
     }
     if (attempts > 1) {  // a new cluster rises within moments
-      site_.node.executor.After(kLevelTurnNs, again);
+      context_.node.executor.After(kLevelTurnNs, again);
       return;
     }
     done(coord::errors::Make(coord::Reason::kNotCapable, StatusCode::kFailedPrecondition,
                              "quorate: this cluster does not know spaces yet: every member must run 0.5 or later, and "
                              "the upgrade be finished (quorate upgrade finish)"));
   };
-  site_.first_group.backend().ReadBarrier({}, std::move(run));
+  context_.first_group.backend().ReadBarrier({}, std::move(run));
 }
 
 Result<coord::Space> Admin::Row(const std::string& name) const {
@@ -96,7 +96,7 @@ Result<coord::Space> Admin::Row(const std::string& name) const {
     return Status::InvalidArgument(
         "quorate: the space default is the cluster's own: its flags and members say what it is");
   }
-  const coord::Space* space = site_.table().Named(name);
+  const coord::Space* space = context_.table().Named(name);
   if (space == nullptr) return coord::errors::NoSuchSpace(name);
   return *space;
 }
@@ -105,7 +105,7 @@ void Admin::OnRow(const std::string& name, std::function<Status(coord::Space&)> 
   const auto attempt = [this, name, change = std::move(change)](const Done& ended) {
     Result<coord::Space> space = Row(name);
     const Status changed = space.ok() ? change(*space) : space.status();
-    changed.ok() ? site_.Put(*std::move(space), ended) : ended(changed);
+    changed.ok() ? context_.Put(*std::move(space), ended) : ended(changed);
   };
   OnTable(attempt, std::move(done));
 }
@@ -123,9 +123,9 @@ Result<coord::Space> Admin::NewRow(coord::Space asked) const {
   RETURN_IF_ERROR(CheckAsked(asked));
   RETURN_IF_ERROR(CheckNamedNodes(asked, nodes));
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
-  asked.group = GroupId(kLowestGroup + site_.random.Below(kLowestGroup));
+  asked.group = GroupId(kLowestGroup + context_.random.Below(kLowestGroup));
   asked.version = 0;
-  asked.created_ms = site_.node.clock.WallNs() / 1'000'000;
+  asked.created_ms = context_.node.clock.WallNs() / 1'000'000;
   RETURN_IF_ERROR(PlaceFirst(asked, nodes));
   return asked;
 }
@@ -136,7 +136,7 @@ void Admin::Create(coord::Space asked, std::function<void(Result<GroupId>)> done
     Result<coord::Space> space = NewRow(asked);
     if (!space.ok()) return ended(space.status());
     *group = space->group;
-    site_.Put(*std::move(space), ended);
+    context_.Put(*std::move(space), ended);
   };
   OnTable(attempt,
           [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
@@ -152,7 +152,7 @@ void Admin::Update(const std::string& name, std::function<Status(coord::Space&)>
     const Nodes nodes = repairer_.nodes();
     RETURN_IF_ERROR(CheckAsked(space));
     if (space.nodes != named) RETURN_IF_ERROR(CheckNamedNodes(space, nodes));
-    return places() == before ? Status() : CheckRoom(space, nodes);
+    return places() == before ? Status() : CheckCapacity(space, nodes);
   };
   OnRow(name, checked, std::move(done));
 }
@@ -162,7 +162,7 @@ void Admin::Delete(const std::string& name, bool force, Done done) {
   const auto attempt = [this, name, force](const Done& ended) {
     Result<coord::Space> space = Row(name);
     if (!space.ok()) return ended(space.status());
-    if (space->phase == Phase::kRestoring) return site_.Erase(*space, ended);  // no node serves it
+    if (space->phase == Phase::kRestoring) return context_.Erase(*space, ended);  // no node serves it
     const bool serves = space->phase == Phase::kServing;
     if (serves && !force && !MajorityIsHeard(space->voters, repairer_.nodes())) {
       return ended(Status::FailedPrecondition("quorate: most copies of space " + name +
@@ -171,7 +171,7 @@ void Admin::Delete(const std::string& name, bool force, Done done) {
     if (serves) ++space->generation;
     space->phase = force || space->phase == Phase::kForced ? Phase::kForced : Phase::kClosing;
     space->ports.clear();
-    site_.Put(*std::move(space), ended);
+    context_.Put(*std::move(space), ended);
   };
   OnTable(attempt, std::move(done));
 }
@@ -189,7 +189,7 @@ void Admin::MoveReplica(const std::string& name, const std::string& from, const 
       return Status::FailedPrecondition("quorate: space " + space.name +
                                         " cannot move without the nodes that are away (quorate space describe)");
     }
-    if (space.moving() || repairer_.Moving(nodes) >= site_.table().policy().moves_at_once) {
+    if (space.moving() || repairer_.Moving(nodes) >= context_.table().policy().moves_at_once) {
       return Status::ResourceExhausted("quorate: other copies are moving: try again when they have arrived");
     }
     RETURN_IF_ERROR(Fits(space, *target, replica, nodes));
@@ -215,21 +215,21 @@ void Admin::MoveLeader(const std::string& name, const std::string& to, Done done
 
 void Admin::SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done) {
   const auto attempt = [this, change = std::move(change)](const Done& ended) {
-    coord::PlacementPolicy policy = site_.table().policy();
+    coord::PlacementPolicy policy = context_.table().policy();
     const Nodes nodes = repairer_.nodes();
     std::erase_if(policy.draining, [&](ReplicaId node) { return FindNode(nodes, node) == nullptr; });
     const Status changed = change(policy, nodes);
-    changed.ok() ? site_.Put(std::move(policy), ended) : ended(changed);
+    changed.ok() ? context_.Put(std::move(policy), ended) : ended(changed);
   };
   OnTable(attempt, std::move(done));
 }
 
-Status Admin::CheckRoomWithout(ReplicaId node) const {
+Status Admin::CheckCapacityWithout(ReplicaId node) const {
   Nodes others = repairer_.nodes();
   std::erase_if(others, [node](const NodeFacts& one) { return one.id == node; });
-  for (const auto& [group, space] : site_.table().all()) {
+  for (const auto& [group, space] : context_.table().all()) {
     if (space.phase != coord::Space::Phase::kServing || !coord::ReplicaOnNode(node, space.wanted)) continue;
-    if (CheckRoom(space, others).ok()) continue;
+    if (CheckCapacity(space, others).ok()) continue;
     return Status::FailedPrecondition("quorate: no other node can take its copy of space " + space.name +
                                       ": add a node, or ask for other copies (quorate space update)");
   }
@@ -241,17 +241,17 @@ void Admin::Drain(ReplicaId node, bool drain, Done done) {
     std::erase(policy.draining, node);
     if (!drain) return Status::Ok();
     policy.draining.push_back(node);
-    return CheckRoomWithout(node);
+    return CheckCapacityWithout(node);
   };
   SetPolicy(change, std::move(done));
 }
 
 Status Admin::LetLeave(ReplicaId node) {
   const auto replica_count = std::ranges::count_if(
-      site_.table().all(), [node](const auto& entry) { return bool(coord::ReplicaOnNode(node, entry.second.placed())); });
-  if (replica_count == 0 || !site_.Hears(node)) return Status::Ok();
-  RETURN_IF_ERROR(CheckRoomWithout(node));
-  if (std::ranges::count(site_.table().policy().draining, node) == 0) Drain(node, true, [](const Status&) {});
+      context_.table().all(), [node](const auto& entry) { return bool(coord::ReplicaOnNode(node, entry.second.placed())); });
+  if (replica_count == 0 || !context_.Hears(node)) return Status::Ok();
+  RETURN_IF_ERROR(CheckCapacityWithout(node));
+  if (std::ranges::count(context_.table().policy().draining, node) == 0) Drain(node, true, [](const Status&) {});
   return Status::FailedPrecondition("quorate: the member is being emptied first (copies of spaces left: " +
                                     std::to_string(replica_count) + "): ask again when `quorate space nodes` shows none");
 }

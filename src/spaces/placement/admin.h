@@ -19,7 +19,7 @@ Result<NodeFacts> NodeNamed(const Nodes& nodes, const std::string& name);
 
 class Admin {
  public:
-  Admin(Site& site, ReplicaRepairer& repairer, StatusCollector& collector) : site_(site), repairer_(repairer), collector_(collector) {}
+  Admin(SpaceContext& context, ReplicaRepairer& repairer, StatusCollector& collector) : context_(context), repairer_(repairer), collector_(collector) {}
 
   // Of `asked`, name, protocol and "what was asked for" count. No copies: as many as it names nodes, else three, or
   // all nodes where there are fewer.
@@ -42,9 +42,9 @@ class Admin {
 
  private:
   void OnRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
-  Status CheckRoomWithout(ReplicaId node) const;
+  Status CheckCapacityWithout(ReplicaId node) const;
 
-  Site& site_;
+  SpaceContext& context_;
   ReplicaRepairer& repairer_;
   StatusCollector& collector_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -29,14 +29,14 @@ Writer StatusFrame(StatusMessage word, GroupId group, std::uint64_t number) {
 
 }  // namespace
 
-StatusCollector::StatusCollector(Site& site, ReplicaSet& replicas) : site_(site), replicas_(replicas) {
-  site_.router.Listen(Channel::kStatus, this);
-  site_.collect_status = std::bind_front(&StatusCollector::Take, this);
+StatusCollector::StatusCollector(SpaceContext& context, ReplicaSet& replicas) : context_(context), replicas_(replicas) {
+  context_.router.Listen(Channel::kStatus, this);
+  context_.collect_status = std::bind_front(&StatusCollector::Take, this);
 }
 
 StatusCollector::~StatusCollector() {
-  site_.router.Listen(Channel::kStatus, nullptr);
-  for (const auto& [number, round] : rounds_) site_.node.executor.Cancel(round.timer);
+  context_.router.Listen(Channel::kStatus, nullptr);
+  for (const auto& [number, round] : rounds_) context_.node.executor.Cancel(round.timer);
 }
 
 std::vector<ReplicaReport> StatusCollector::Own(GroupId only) const {
@@ -52,24 +52,24 @@ std::vector<ReplicaReport> StatusCollector::Own(GroupId only) const {
 }
 
 void StatusCollector::Take(GroupId only, std::function<void(Reports)> done) {
-  if (site_.table().all().empty()) return done({});
+  if (context_.table().all().empty()) return done({});
   const std::uint64_t number = ++last_round_;
   Round& round = rounds_[number];
   round.done = std::move(done);
-  round.timer = site_.node.executor.After(kStatusTimeoutNs, [this, number] { Finish(number); });
-  round.awaited.insert(site_.self);
-  for (const auto& [node_tag, peer] : site_.router.peers()) {
-    if (!site_.Hears(peer.node)) continue;
+  round.timer = context_.node.executor.After(kStatusTimeoutNs, [this, number] { Finish(number); });
+  round.awaited.insert(context_.self);
+  for (const auto& [node_tag, peer] : context_.router.peers()) {
+    if (!context_.Hears(peer.node)) continue;
     round.awaited.insert(peer.node);
-    site_.router.Send(peer.node, StatusFrame(StatusMessage::kAsk, only, number));
+    context_.router.Send(peer.node, StatusFrame(StatusMessage::kAsk, only, number));
   }
-  OnTold(site_.self, number, Own(only));
+  OnTold(context_.self, number, Own(only));
 }
 
 void StatusCollector::AskToLead(const coord::Space& space, ReplicaId node) {
   for (const ReplicaId replica : space.placed()) {
-    if (!site_.router.Hears(replica)) continue;
-    site_.router.Send(site_.NodeOf(replica), StatusFrame(StatusMessage::kHandOver, space.group, node.value));
+    if (!context_.router.Hears(replica)) continue;
+    context_.router.Send(context_.NodeOf(replica), StatusFrame(StatusMessage::kHandOver, space.group, node.value));
   }
   HandOver(space.group, node);
 }
@@ -78,7 +78,7 @@ void StatusCollector::HandOver(GroupId group, ReplicaId node) {
   Replica* replica = replicas_.Find(group);
   if (replica == nullptr) return;
   replica->strand().Reclaim();
-  if (replica->leads()) replica->MoveLeader(node, site_.now_ns() + kStatusTimeoutNs, [](const Status&) {});
+  if (replica->leads()) replica->MoveLeader(node, context_.now_ns() + kStatusTimeoutNs, [](const Status&) {});
 }
 
 void StatusCollector::OnFrame(ReplicaId node, Bytes body) {
@@ -93,7 +93,7 @@ void StatusCollector::OnFrame(ReplicaId node, Bytes body) {
     case StatusMessage::kAsk: {
       Writer out = StatusFrame(StatusMessage::kTell, group, number);
       coord::EncodeField(Own(group), &out);
-      return site_.router.Send(node, std::move(out));
+      return context_.router.Send(node, std::move(out));
     }
     case StatusMessage::kTell:
       return OnTold(node, number, std::move(reports));
@@ -111,7 +111,7 @@ void StatusCollector::OnTold(ReplicaId node, std::uint64_t round, std::vector<Re
 
 void StatusCollector::Finish(std::uint64_t round) {
   Round ended = std::move(rounds_.extract(round).mapped());
-  site_.node.executor.Cancel(ended.timer);
+  context_.node.executor.Cancel(ended.timer);
   ended.done(std::move(ended.reports));
 }
 

@@ -16,7 +16,7 @@ namespace quorate::fleet {
 
 class StatusCollector final : private ChannelListener {
  public:
-  StatusCollector(Site& site, ReplicaSet& replicas);
+  StatusCollector(SpaceContext& context, ReplicaSet& replicas);
   ~StatusCollector() override;
   StatusCollector(const StatusCollector&) = delete;
   StatusCollector& operator=(const StatusCollector&) = delete;
@@ -40,7 +40,7 @@ class StatusCollector final : private ChannelListener {
   void HandOver(GroupId group, ReplicaId node);
   void Finish(std::uint64_t round);
 
-  Site& site_;
+  SpaceContext& context_;
   ReplicaSet& replicas_;
   std::map<std::uint64_t, Round> rounds_;
   std::uint64_t last_round_ = 0;

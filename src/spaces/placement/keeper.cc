@@ -28,29 +28,29 @@ std::uint64_t SilentMs(const NodeFacts& node, const std::map<ReplicaId, std::uin
 }  // namespace
 
 Nodes ReplicaRepairer::Members() const {
-  const coord::PlacementPolicy& policy = site_.table().policy();
+  const coord::PlacementPolicy& policy = context_.table().policy();
   Nodes nodes;
-  for (const coord::MemberInfo& member : site_.first_group.machine().members()) {
-    NodeFacts& node = nodes.emplace_back(NodeFacts{member.id, member.name, {}, site_.Hears(member.id)});
+  for (const coord::MemberInfo& member : context_.first_group.machine().members()) {
+    NodeFacts& node = nodes.emplace_back(NodeFacts{member.id, member.name, {}, context_.Hears(member.id)});
     const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
     if (zone != policy.zones.end()) node.zone = zone->zone;
     node.draining = std::ranges::count(policy.draining, member.id) != 0;
-    node.quarantined = site_.quarantined_nodes.contains(member.id);
-    node.dead = policy.replace_after_ms != 0 && SilentMs(node, heard_ns_, site_.now_ns()) >= policy.replace_after_ms;
+    node.quarantined = context_.quarantined_nodes.contains(member.id);
+    node.dead = policy.replace_after_ms != 0 && SilentMs(node, heard_ns_, context_.now_ns()) >= policy.replace_after_ms;
   }
   return nodes;
 }
 
 Nodes ReplicaRepairer::nodes() const {
   Nodes nodes = Members();
-  for (const auto& [group, space] : site_.table().all()) {
+  for (const auto& [group, space] : context_.table().all()) {
     for (NodeFacts& node : nodes) node.replica_count += coord::ReplicaOnNode(node.id, space.wanted) ? 1 : 0;
   }
   return nodes;
 }
 
 std::size_t ReplicaRepairer::Moving(const Nodes& nodes) const {
-  return std::ranges::count_if(site_.table().all(), [&](const auto& entry) {
+  return std::ranges::count_if(context_.table().all(), [&](const auto& entry) {
     const coord::Space& space = entry.second;
     return space.phase == coord::Space::Phase::kServing && space.moving() && GetsOn(space, nodes);
   });
@@ -58,46 +58,46 @@ std::size_t ReplicaRepairer::Moving(const Nodes& nodes) const {
 
 bool ReplicaRepairer::GetsOn(const coord::Space& space, const Nodes& nodes) const {
   const auto arrives = [&](ReplicaId replica) {
-    return site_.Hears(replica) || std::ranges::binary_search(space.voters, replica);
+    return context_.Hears(replica) || std::ranges::binary_search(space.voters, replica);
   };
   return MajorityIsHeard(space.voters, nodes) && std::ranges::all_of(space.wanted, arrives);
 }
 
 void ReplicaRepairer::Tick() {
-  if (site_.table().all().empty()) return heard_ns_.clear();
+  if (context_.table().all().empty()) return heard_ns_.clear();
   Nodes members = Members();
   for (const NodeFacts& node : members) {
-    if (node.heard || !heard_ns_.contains(node.id)) heard_ns_[node.id] = site_.now_ns();
+    if (node.heard || !heard_ns_.contains(node.id)) heard_ns_[node.id] = context_.now_ns();
   }
-  host::GroupHost& first = site_.first_group;
-  if (awaited_ != 0 || first.backend().cluster().leader != site_.self || !first.present().now()) return;
-  if (members.empty() || (members == passed_members_ && site_.table().changes() == passed_changes_)) return;
+  host::GroupHost& first = context_.first_group;
+  if (awaited_ != 0 || first.backend().cluster().leader != context_.self || !first.present().now()) return;
+  if (members.empty() || (members == passed_members_ && context_.table().changes() == passed_changes_)) return;
   passed_members_ = std::move(members);
-  passed_changes_ = site_.table().changes();
+  passed_changes_ = context_.table().changes();
   Pass();
 }
 
 void ReplicaRepairer::Pass() {
   Nodes all = nodes();
   std::size_t moving = Moving(all);
-  for (const auto& [group, row] : site_.table().all()) {
+  for (const auto& [group, row] : context_.table().all()) {
     if (row.phase == coord::Space::Phase::kForced) PassOverRemoved(row, all);
     if (row.phase == coord::Space::Phase::kRestoring) {
       const auto lost = [&](ReplicaId replica) {
         const NodeFacts* node = FindNode(all, replica);
-        return node == nullptr || node->dead || SilentMs(*node, heard_ns_, site_.now_ns()) >= kWiltsAfterMs;
+        return node == nullptr || node->dead || SilentMs(*node, heard_ns_, context_.now_ns()) >= kWiltsAfterMs;
       };
       // It has served nobody, and must not replace a space when its node is back, long after the restore has failed.
-      if (std::ranges::all_of(row.wanted, lost)) site_.Erase(row, Await());
+      if (std::ranges::all_of(row.wanted, lost)) context_.Erase(row, Await());
       if (!MajorityIsHeard(row.wanted, all)) passed_changes_ = 0;  // time alone changes that
     }
-    if (row.phase != coord::Space::Phase::kServing || moving >= site_.table().policy().moves_at_once) continue;
+    if (row.phase != coord::Space::Phase::kServing || moving >= context_.table().policy().moves_at_once) continue;
     if (!row.moving() && !MajorityIsHeard(row.voters, all)) continue;  // it could teach nobody
     coord::Space space = row;
     if (!Mend(space, all)) continue;
     ++moving;
     LogInfo("the copies of space " + space.name + " are to be on " + NamesOf(space.wanted, all));
-    site_.Put(std::move(space), Await());
+    context_.Put(std::move(space), Await());
   }
 }
 
@@ -105,7 +105,7 @@ void ReplicaRepairer::Pass() {
 void ReplicaRepairer::PassOverRemoved(coord::Space space, const Nodes& nodes) {
   const auto removed = [&](ReplicaId replica) { return FindNode(nodes, replica) == nullptr; };
   if (std::erase_if(space.wanted, removed) + std::erase_if(space.leaving, removed) == 0) return;
-  space.placed().empty() ? site_.Erase(space, Await()) : site_.Put(std::move(space), Await());
+  space.placed().empty() ? context_.Erase(space, Await()) : context_.Put(std::move(space), Await());
 }
 
 Done ReplicaRepairer::Await() {

@@ -16,7 +16,7 @@ namespace quorate::fleet {
 
 class ReplicaRepairer {
  public:
-  explicit ReplicaRepairer(Site& site) : site_(site) {}
+  explicit ReplicaRepairer(SpaceContext& context) : context_(context) {}
   void Tick();  // about every 100 ms
   Nodes nodes() const;
   // Spaces that move and can get on: one without its quorum or its newcomer holds no other back.
@@ -29,7 +29,7 @@ class ReplicaRepairer {
   void PassOverRemoved(coord::Space space, const Nodes& nodes);
   Done Await();
 
-  Site& site_;
+  SpaceContext& context_;
   std::map<ReplicaId, std::uint64_t> heard_ns_;
   Nodes passed_members_;  // what the last pass has seen
   std::uint64_t passed_changes_ = 0;

@@ -108,7 +108,7 @@ Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_
   return Status::FailedPrecondition("quorate: node " + node.name + " " + std::string(against));
 }
 
-Status CheckRoom(const coord::Space& space, const Nodes& nodes) {
+Status CheckCapacity(const coord::Space& space, const Nodes& nodes) {
   coord::Space anew = space;
   return Fill(anew, nodes);
 }

@@ -35,7 +35,7 @@ bool MajorityIsHeard(const std::vector<ReplicaId>& replicas, const Nodes& nodes)
 // Whether `node` may have a copy beside the wanted ones but `instead_of`; if not, why.
 Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_of, const Nodes& nodes);
 // Whether there are nodes enough for what it asks, heard or not.
-Status CheckRoom(const coord::Space& space, const Nodes& nodes);
+Status CheckCapacity(const coord::Space& space, const Nodes& nodes);
 
 // Each makes the space's next generation.
 Status PlaceFirst(coord::Space& space, const Nodes& nodes);

@@ -43,7 +43,7 @@ TEST(Placement, ZonesComeBeforeTheNumberOfCopiesAndOnlyWhoInsistsIsRefused) {
   ASSERT_TRUE(PlaceFirst(space, nodes).ok());
   EXPECT_EQ(NodeTags(space.wanted), "234");
   space.across_zones = true;
-  EXPECT_FALSE(CheckRoom(space, nodes).ok());
+  EXPECT_FALSE(CheckCapacity(space, nodes).ok());
 }
 
 TEST(Placement, ADeadNodesCopyIsGivenUpOnlyForAnother) {

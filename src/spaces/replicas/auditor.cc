@@ -62,19 +62,19 @@ bool DecodeAuditFields(coord::BodyReader* in, Fields*... fields) {
 
 }  // namespace
 
-ReplicaAuditor::ReplicaAuditor(Site& site, ReplicaSet& replicas, std::string build, OnOutvoted on_outvoted)
-    : site_(site), replicas_(replicas), build_(std::move(build)), on_outvoted_(std::move(on_outvoted)) {
-  site_.router.Listen(Channel::kAudit, this);
+ReplicaAuditor::ReplicaAuditor(SpaceContext& context, ReplicaSet& replicas, std::string build, OnOutvoted on_outvoted)
+    : context_(context), replicas_(replicas), build_(std::move(build)), on_outvoted_(std::move(on_outvoted)) {
+  context_.router.Listen(Channel::kAudit, this);
   replicas_.Observe(this);
 }
 
 ReplicaAuditor::~ReplicaAuditor() {
   replicas_.StopObserving(this);
-  site_.router.Listen(Channel::kAudit, nullptr);
+  context_.router.Listen(Channel::kAudit, nullptr);
 }
 
 LocalHashes ReplicaAuditor::HashesOf(GroupId group) const {
-  if (group == coord::kSystemGroup) return LocalHashesOf(site_.first_group.group());
+  if (group == coord::kSystemGroup) return LocalHashesOf(context_.first_group.group());
   const Replica* replica = replicas_.Find(group);
   return replica == nullptr ? LocalHashes() : replica->hashes();
 }
@@ -82,9 +82,9 @@ LocalHashes ReplicaAuditor::HashesOf(GroupId group) const {
 // ---- asking
 
 void ReplicaAuditor::Tick() {
-  if (site_.now_ns() < next_round_ns_) return;
-  next_round_ns_ = site_.now_ns() + kAuditIntervalNs;
-  const LogIndex applied = site_.first_group.machine().applied();
+  if (context_.now_ns() < next_round_ns_) return;
+  next_round_ns_ = context_.now_ns() + kAuditIntervalNs;
+  const LogIndex applied = context_.first_group.machine().applied();
   if (std::exchange(system_group_asked_, applied) != applied) unsettled_.try_emplace(coord::kSystemGroup);
   ForgetRemovedReplicas();
   if (!unsettled_.empty()) {
@@ -96,7 +96,7 @@ void ReplicaAuditor::Tick() {
 // A replica that has left its space answers no more, so nothing else would replace its last hashes.
 void ReplicaAuditor::ForgetRemovedReplicas() {
   for (auto& [group, heard] : unsettled_) {
-    const coord::Space* row = differing_.contains(group) ? site_.table().Find(group) : nullptr;
+    const coord::Space* row = differing_.contains(group) ? context_.table().Find(group) : nullptr;
     if (row == nullptr) continue;
     const std::vector<ReplicaId> placed = row->placed();
     const auto removed = [&placed](const auto& peer) { return std::ranges::count(placed, peer.second.replica) == 0; };
@@ -108,7 +108,7 @@ bool ReplicaAuditor::IsSettled(GroupId group, const std::map<ReplicaId, PeerHash
   const LocalHashes local = HashesOf(group);
   if (local.points.empty() || local.voters.empty() || differing_.contains(group)) return false;
   return std::ranges::all_of(local.voters, [&](ReplicaId voter) {
-    const ReplicaId node = site_.NodeOf(voter);
+    const ReplicaId node = context_.NodeOf(voter);
     if (!peers_.contains(node)) return true;
     const auto peer = heard.find(node);
     return peer != heard.end() && peer->second.points.front().index == local.points.front().index &&
@@ -117,11 +117,11 @@ bool ReplicaAuditor::IsSettled(GroupId group, const std::map<ReplicaId, PeerHash
 }
 
 void ReplicaAuditor::Ask(ReplicaId node) {
-  Question question{site_.first_group.machine().applied(), {}, {}};
+  Question question{context_.first_group.machine().applied(), {}, {}};
   for (const auto& [group, heard] : unsettled_) {
-    (site_.table().Find(group) != nullptr ? question.listed : question.unlisted).push_back(group);
+    (context_.table().Find(group) != nullptr ? question.listed : question.unlisted).push_back(group);
   }
-  site_.router.Send(node,
+  context_.router.Send(node,
                     EncodeAuditFrame(AuditFrame::kQuestion, question.table_index, question.listed, question.unlisted));
 }
 
@@ -138,7 +138,7 @@ void ReplicaAuditor::OnLinkUp(ReplicaId node) {
 
 void ReplicaAuditor::OnLinkDown(ReplicaId node) {
   peers_.erase(node);
-  site_.quarantined_nodes.erase(node);
+  context_.quarantined_nodes.erase(node);
   for (auto& [group, heard] : unsettled_) {
     if (heard.erase(node) != 0 && differing_.contains(group)) Compare(group, heard);
   }
@@ -146,7 +146,7 @@ void ReplicaAuditor::OnLinkDown(ReplicaId node) {
 
 // While the node replays its log, the table can gain the rows of spaces that have been deleted since.
 void ReplicaAuditor::OnTableChanged() {
-  if (!site_.TableIsOfThisLife()) UnsettleAll();
+  if (!context_.TableIsOfThisLife()) UnsettleAll();
 }
 
 void ReplicaAuditor::OnReplicaStopping(Replica& replica) {
@@ -164,7 +164,7 @@ void ReplicaAuditor::OnFrame(ReplicaId node, Bytes body) {
     if (!DecodeAuditFields(&in, &question.table_index, &question.listed, &question.unlisted)) return;
     if (question.listed.size() + question.unlisted.size() > 2 * coord::kSpacesMax) return;
     const Answer answer = AnswerTo(question);
-    site_.router.Send(node, EncodeAuditFrame(AuditFrame::kAnswer, answer.build, answer.replicas, answer.deleted));
+    context_.router.Send(node, EncodeAuditFrame(AuditFrame::kAnswer, answer.build, answer.replicas, answer.deleted));
   } else if (Answer answer; kind == AuditFrame::kAnswer) {
     if (DecodeAuditFields(&in, &answer.build, &answer.replicas, &answer.deleted)) OnAnswer(node, std::move(answer));
   }
@@ -178,17 +178,17 @@ ReplicaAuditor::Answer ReplicaAuditor::AnswerTo(const Question& question) const 
   for (const std::vector<GroupId>* groups : {&question.listed, &question.unlisted}) {
     for (const GroupId group : *groups) {
       if (group == coord::kSystemGroup) {
-        answer.replicas.push_back(audited(group, site_.self, site_.first_group.group().quarantined()));
+        answer.replicas.push_back(audited(group, context_.self, context_.first_group.group().quarantined()));
       } else if (const Replica* local = replicas_.Find(group)) {
         answer.replicas.push_back(audited(group, local->spec().self, local->withdrawal() == Replica::Withdrawal::kDiverged));
       }
     }
   }
   // Group ids are never reused. So if a table that is at least as new as the sender's lacks a row, it was deleted.
-  const bool trusted = !site_.first_group.group().quarantined() && !differing_.contains(coord::kSystemGroup);
-  if (!trusted || site_.first_group.machine().applied() < question.table_index) return answer;
+  const bool trusted = !context_.first_group.group().quarantined() && !differing_.contains(coord::kSystemGroup);
+  if (!trusted || context_.first_group.machine().applied() < question.table_index) return answer;
   for (const GroupId group : question.listed) {
-    const coord::Space* row = site_.table().Find(group);
+    const coord::Space* row = context_.table().Find(group);
     if (row == nullptr || row->phase == coord::Space::Phase::kForced) answer.deleted.push_back(group);
   }
   return answer;
@@ -200,8 +200,8 @@ void ReplicaAuditor::OnAnswer(ReplicaId node, Answer answer) {
   for (const GroupId group : answer.deleted) replicas_.Withdraw(group, Replica::Withdrawal::kDeleted);
   for (AuditedReplica& replica : answer.replicas) {
     if (replica.group == coord::kSystemGroup) {
-      site_.quarantined_nodes.erase(node);
-      if (replica.points.empty()) site_.quarantined_nodes.insert(node);
+      context_.quarantined_nodes.erase(node);
+      if (replica.points.empty()) context_.quarantined_nodes.insert(node);
     }
     const auto audit = unsettled_.find(replica.group);
     if (audit == unsettled_.end()) continue;

@@ -31,7 +31,7 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
 
   // `build` names this program's version and commit. `on_outvoted` is called after each comparison in which a majority
   // contradicts a local replica. REQUIRES that the router has not been started.
-  ReplicaAuditor(Site& site, ReplicaSet& replicas, std::string build, OnOutvoted on_outvoted);
+  ReplicaAuditor(SpaceContext& context, ReplicaSet& replicas, std::string build, OnOutvoted on_outvoted);
   ~ReplicaAuditor() override;
   ReplicaAuditor(const ReplicaAuditor&) = delete;
   ReplicaAuditor& operator=(const ReplicaAuditor&) = delete;
@@ -65,7 +65,7 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
   void OnAnswer(ReplicaId node, Answer answer);
   void Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& heard);
 
-  Site& site_;
+  SpaceContext& context_;
   ReplicaSet& replicas_;
   const std::string build_;
   const OnOutvoted on_outvoted_;

@@ -14,12 +14,12 @@ constexpr std::uint64_t kBusyWeight = 16;  // an idle space's is 1
 
 }  // namespace
 
-Budget::Budget(Site& site, ReplicaSet& replicas) : site_(site), replicas_(replicas) {
+Budget::Budget(SpaceContext& context, ReplicaSet& replicas) : context_(context), replicas_(replicas) {
   replicas_.Observe(this);
 }
 
 void Budget::OnReplicaStarted(Replica& replica) {
-  replica.host().machine().LimitCache(site_.options.cache_bytes / (kBusyWeight + replicas_.all().size()));
+  replica.host().machine().LimitCache(context_.options.cache_bytes / (kBusyWeight + replicas_.all().size()));
   OnStirred(replica);
 }
 
@@ -38,7 +38,7 @@ void Budget::Tick() {
   if (written_) BoundBacklog();
   if (++ticks_ % kTicksASecond != 0) return;
   Measure();
-  for (const GroupId group : site_.node.log.Laggards()) Flush(group, true);
+  for (const GroupId group : context_.node.log.Laggards()) Flush(group, true);
   if (ticks_ % kTicksBetweenDivisions == 0 && !std::exchange(divided_, true)) DivideCache();
 }
 
@@ -57,7 +57,7 @@ void Budget::BoundBacklog() {
     replica->Hold(false);
     sum += backlogs.emplace_back(replica->backlog_bytes(), group).first;
   }
-  const std::uint64_t bound = site_.options.backlog_bytes;
+  const std::uint64_t bound = context_.options.backlog_bytes;
   written_ = sum > bound;
   if (!written_) return;
   std::ranges::sort(backlogs, std::greater());
@@ -77,7 +77,7 @@ void Budget::DivideCache() {
   };
   std::vector<Need> needs;
   std::uint64_t weights = 0;
-  std::uint64_t left = site_.options.cache_bytes;
+  std::uint64_t left = context_.options.cache_bytes;
   const std::uint64_t to_grow = left / (4 * replicas_.all().size());
   for (const auto& [group, replica] : replicas_.all()) {
     needs.push_back({2 * replica->size_bytes() + to_grow, replica->load() == 0 ? 1 : kBusyWeight, replica.get()});
@@ -93,7 +93,7 @@ void Budget::DivideCache() {
 }
 
 void Budget::Tell(GroupId group, std::function<void(host::GroupHost&)> task) const {
-  if (group == coord::kSystemGroup) return task(site_.first_group);
+  if (group == coord::kSystemGroup) return task(context_.first_group);
   if (Replica* replica = replicas_.Find(group)) replica->Tell(std::move(task));
 }
 

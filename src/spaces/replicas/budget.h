@@ -18,7 +18,7 @@ namespace quorate::fleet {
 
 class Budget final : private ReplicaSetObserver {
  public:
-  Budget(Site& site, ReplicaSet& replicas);
+  Budget(SpaceContext& context, ReplicaSet& replicas);
   ~Budget() override { replicas_.StopObserving(this); }
   Budget(const Budget&) = delete;
   Budget& operator=(const Budget&) = delete;
@@ -38,7 +38,7 @@ class Budget final : private ReplicaSetObserver {
   void OnFlushed(GroupId group, bool release);
   void Tell(GroupId group, std::function<void(host::GroupHost&)> task) const;
 
-  Site& site_;
+  SpaceContext& context_;
   ReplicaSet& replicas_;
   std::uint64_t ticks_ = 0;
   bool written_ = false;      // since the backlog was last found within its bound

@@ -20,16 +20,16 @@ auto ReplicaSet::WhileRunning(Task task) {
   };
 }
 
-ReplicaSet::ReplicaSet(Site& site) : site_(site) {
-  site_.router.Listen(Channel::kReplicas, this);
+ReplicaSet::ReplicaSet(SpaceContext& context) : context_(context) {
+  context_.router.Listen(Channel::kReplicas, this);
 }
 
 ReplicaSet::~ReplicaSet() {
-  site_.router.Listen(Channel::kReplicas, nullptr);
+  context_.router.Listen(Channel::kReplicas, nullptr);
 }
 
 Status ReplicaSet::Open() {
-  const std::map<GroupId, Bytes> begun = site_.node.log.groups();
+  const std::map<GroupId, Bytes> begun = context_.node.log.groups();
   for (const auto& [group, encoded] : begun) {
     const std::optional<ReplicaSpec> spec = DecodeReplicaSpec(encoded);
     if (!spec || spec->group != group) {
@@ -37,7 +37,7 @@ Status ReplicaSet::Open() {
     }
     Run(*spec);
   }
-  for (const GroupId group : site_.store.groups()) {
+  for (const GroupId group : context_.store.groups()) {
     if (group != coord::kSystemGroup && !begun.contains(group)) DropRows(group);
   }
   return Status::Ok();
@@ -59,12 +59,12 @@ void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal why) {
 // ---- following the table
 
 void ReplicaSet::Look() {
-  const Seen now{site_.table().changes(), site_.first_group.machine().feature_level(), site_.TableIsOfThisLife()};
+  const Seen now{context_.table().changes(), context_.first_group.machine().feature_level(), context_.TableIsOfThisLife()};
   if ((now == seen_ && !look_again_) || alive_ == nullptr) return;
   const Seen before = std::exchange(seen_, now);
   look_again_ = false;
   for (auto& [group, version] : followed_) {
-    const coord::Space* space = site_.table().Find(group);
+    const coord::Space* space = context_.table().Find(group);
     if (space == nullptr) continue;
     if (std::exchange(version, space->version) != space->version || now.level != before.level) {
       Find(group)->Follow(*space);
@@ -76,10 +76,10 @@ void ReplicaSet::Look() {
 }
 
 bool ReplicaSet::IsPlaced(const ReplicaSpec& spec) const {
-  const coord::Space* space = site_.table().Find(spec.group);
+  const coord::Space* space = context_.table().Find(spec.group);
   if (space == nullptr || space->phase == coord::Space::Phase::kForced) return false;
-  return coord::ReplicaOnNode(site_.self, space->wanted) == spec.self ||
-         (coord::ReplicaOnNode(site_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
+  return coord::ReplicaOnNode(context_.self, space->wanted) == spec.self ||
+         (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
 }
 
 void ReplicaSet::Follow() {
@@ -97,10 +97,10 @@ void ReplicaSet::Follow() {
   }
   for (const GroupId group : over) End(group);
 
-  for (const auto& [group, space] : site_.table().all()) {
+  for (const auto& [group, space] : context_.table().all()) {
     if (running_.contains(group) || broken_.contains(group) || busy_.contains(group)) continue;
     // Also one that is leaving before it ever began: the group may need its vote to let it go.
-    const ReplicaId own = coord::ReplicaOnNode(site_.self, space.placed());
+    const ReplicaId own = coord::ReplicaOnNode(context_.self, space.placed());
     if (!own) continue;
     if (space.phase == coord::Space::Phase::kForced || space.phase == coord::Space::Phase::kRestoring) {
       SignOff(space, own);  // who planted it was an earlier life
@@ -117,7 +117,7 @@ void ReplicaSet::Finished(GroupId group) {
 
 void ReplicaSet::Begin(const ReplicaSpec& spec) {
   busy_.insert(spec.group);
-  site_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), WhileRunning([this, spec] {
+  context_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), WhileRunning([this, spec] {
                          Finished(spec.group);
                          Run(spec);
                        }));
@@ -129,7 +129,7 @@ void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::Snapshot
   batch.seq = PersistSeq(1);
   batch.sync = false;  // it goes with the next record
   batch.ops = {consensus::InstallSnapshot{std::move(state)}};
-  site_.node.log.Submit(spec.group, std::move(batch), [] {});
+  context_.node.log.Submit(spec.group, std::move(batch), [] {});
   Begin(spec);
 }
 
@@ -141,15 +141,15 @@ void ReplicaSet::Run(const ReplicaSpec& spec) {
     for (ReplicaSetObserver* observer : observers_) observer->OnStirred(replica);
   };
   const auto damaged = [this, group = spec.group](const Status& why) {
-    site_.node.executor.Post(WhileRunning([this, group, why] {
+    context_.node.executor.Post(WhileRunning([this, group, why] {
       if (const Replica* replica = Find(group)) Break(replica->spec(), why);
     }));
   };
-  Result<std::unique_ptr<Replica>> opened = Replica::Open(site_, spec, {applied, stirred, damaged});
+  Result<std::unique_ptr<Replica>> opened = Replica::Open(context_, spec, {applied, stirred, damaged});
   if (!opened.ok()) return Break(spec, opened.status());
   Replica& replica = *(running_[spec.group] = *std::move(opened));
   followed_[spec.group] = 0;
-  if (const coord::Space* space = site_.table().Find(spec.group)) replica.Follow(*space);
+  if (const coord::Space* space = context_.table().Find(spec.group)) replica.Follow(*space);
   for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStarted(replica);
 }
 
@@ -171,15 +171,15 @@ void ReplicaSet::Break(const ReplicaSpec& spec, const Status& why) {
 
 // Once the others can do without it. The space then has a copy too few, and the keeper places one.
 void ReplicaSet::Renounce(const ReplicaSpec& spec) {
-  coord::Space space = *site_.table().Find(spec.group);
+  coord::Space space = *context_.table().Find(spec.group);
   const auto others =
-      std::ranges::count_if(space.voters, [this](ReplicaId voter) { return site_.router.Hears(voter); });
+      std::ranges::count_if(space.voters, [this](ReplicaId voter) { return context_.router.Hears(voter); });
   if (space.phase != coord::Space::Phase::kServing || 2 * others <= std::ssize(space.voters)) return;
   if (std::erase(space.wanted, spec.self) == 0 || space.wanted.empty()) return;
   space.leaving.insert(std::ranges::upper_bound(space.leaving, spec.self), spec.self);
   ++space.generation;
   busy_.insert(spec.group);
-  site_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { Finished(group); }));
+  context_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { Finished(group); }));
 }
 
 void ReplicaSet::End(GroupId group) {
@@ -191,14 +191,14 @@ void ReplicaSet::End(GroupId group) {
   for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStopping(replica);
   replica.links().Cut();
   replica.host().group().Abandon();
-  const coord::Space* space = site_.table().Find(group);
+  const coord::Space* space = context_.table().Find(group);
   const bool forced = space != nullptr && space->phase == coord::Space::Phase::kForced;
   if (forced || replica.host().machine().spaces().desired_config().closed) replica.KeepLast([](const Status&) {});
   Linger(group);
 }
 
 void ReplicaSet::Linger(GroupId group) {
-  site_.node.executor.After(site_.options.linger_ns, WhileRunning([this, group] {
+  context_.node.executor.After(context_.options.linger_ns, WhileRunning([this, group] {
                               Replica& replica = *ending_.at(group);
                               if (replica.keeping()) return Linger(group);
                               replica.host().group().Abandon();
@@ -208,17 +208,17 @@ void ReplicaSet::Linger(GroupId group) {
 }
 
 void ReplicaSet::Forget(GroupId group) {
-  site_.node.log.End(group, WhileRunning([this, group] { DropRows(group); }));
+  context_.node.log.End(group, WhileRunning([this, group] { DropRows(group); }));
 }
 
 // A later copy of the space begins only then: it must find nothing.
 void ReplicaSet::DropRows(GroupId group) {
   if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return Finished(group);
   busy_.insert(group);
-  replica::RemoveSnapshots(site_.node.disk, group);
-  site_.store.Drop(group, WhileRunning([this, group](const Status& status) {
+  replica::RemoveSnapshots(context_.node.disk, group);
+  context_.store.Drop(group, WhileRunning([this, group](const Status& status) {
                      if (status.ok()) return Finished(group);
-                     site_.node.executor.After(kDropAgainNs, WhileRunning([this, group] { DropRows(group); }));
+                     context_.node.executor.After(kDropAgainNs, WhileRunning([this, group] { DropRows(group); }));
                    }));
 }
 
@@ -229,7 +229,7 @@ void ReplicaSet::SignOff(coord::Space space, ReplicaId replica) {
   std::erase(space.wanted, replica);
   std::erase(space.leaving, replica);
   const Done done = WhileRunning([this, group](const Status&) { Finished(group); });
-  space.placed().empty() ? site_.Erase(space, done) : site_.Put(std::move(space), done);
+  space.placed().empty() ? context_.Erase(space, done) : context_.Put(std::move(space), done);
 }
 
 void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
@@ -248,7 +248,7 @@ void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
 // ---- links. All copies were recalled before one changed
 
 void ReplicaSet::OnFrame(ReplicaId node, Bytes body) {
-  std::optional<ReplicaFrame> frame = DecodeReplicaFrame(node, site_.self, body);
+  std::optional<ReplicaFrame> frame = DecodeReplicaFrame(node, context_.self, body);
   if (Replica* replica = frame ? Find(frame->group) : nullptr) replica->links().Deliver(*std::move(frame));
 }
 

@@ -35,7 +35,7 @@ class ReplicaSetObserver {
 
 class ReplicaSet final : private ChannelListener {
  public:
-  explicit ReplicaSet(Site& site);
+  explicit ReplicaSet(SpaceContext& context);
   ~ReplicaSet() override;
   ReplicaSet(const ReplicaSet&) = delete;
   ReplicaSet& operator=(const ReplicaSet&) = delete;
@@ -92,7 +92,7 @@ class ReplicaSet final : private ChannelListener {
   template <class Task>
   auto WhileRunning(Task task);
 
-  Site& site_;
+  SpaceContext& context_;
   std::map<GroupId, std::unique_ptr<Replica>> running_;
   std::map<GroupId, std::unique_ptr<Replica>> ending_;
   std::map<GroupId, Broken> broken_;

@@ -17,70 +17,70 @@ constexpr std::uint64_t kLoadSeconds = 8;  // of which the load is the moving av
 
 }  // namespace
 
-Result<std::unique_ptr<Replica>> Replica::Open(Site& site, ReplicaSpec spec, Sinks sinks) {
-  std::unique_ptr<Replica> replica(new Replica(site, std::move(spec)));
+Result<std::unique_ptr<Replica>> Replica::Open(SpaceContext& context, ReplicaSpec spec, Sinks sinks) {
+  std::unique_ptr<Replica> replica(new Replica(context, std::move(spec)));
   RETURN_IF_ERROR(replica->Start(std::move(sinks)));
   return replica;
 }
 
 Status Replica::Start(Sinks sinks) {
-  const host::NodeServices& node = site_.node;
+  const host::NodeServices& node = context_.node;
   env::Executor& executor = strand_->executor();
   wal::Journal& log = strand_->movable() ? static_cast<wal::Journal&>(log_) : node.log;
   Result<std::unique_ptr<store::Engine>> engine =
-      site_.store.OpenOn(executor, spec_.group, node.log.first(spec_.group));
+      context_.store.OpenOn(executor, spec_.group, node.log.first(spec_.group));
   if (!engine.ok()) return engine.status();
   engine_ = *std::move(engine);
-  coord::MachineOptions of_machine = site_.options.machine;
+  coord::MachineOptions of_machine = context_.options.machine;
   of_machine.group = spec_.group;
   Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(of_machine), *engine_);
   if (!machine.ok()) return machine.status();
 
   on_stirred_ = std::move(sinks.on_stirred);
-  host::Surroundings around;
-  around.linked = [this] { return links_.Linked(); };
-  around.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
-    applied_at_ns_ = site_.now_ns();
+  host::HostHooks host_hooks;
+  host_hooks.linked = [this] { return links_.Linked(); };
+  host_hooks.on_applied = [this, on_applied = std::move(sinks.on_applied)] {
+    applied_at_ns_ = context_.now_ns();
     Stir();
     strand_->offloaded() ? on_applied_away_() : on_applied(*this);
   };
-  around.chores = [this] {
+  host_hooks.chores = [this] {
     Stir();
     MeetMembers();
     if (!strand_->offloaded()) reconciler_->Tick();
   };
-  around.open_etcd_file = site_.options.open_etcd_file;
-  if (site_.options.observe) around.observe = [this](coord::Machine& own) { return site_.options.observe(spec_, own); };
+  host_hooks.open_etcd_file = context_.options.open_etcd_file;
+  if (context_.options.observe) host_hooks.observe = [this](coord::Machine& own) { return context_.options.observe(spec_, own); };
   Result<std::unique_ptr<host::GroupHost>> host =
       host::GroupHost::Start(Options(std::move(sinks.on_damage)), {log, links_, node.disk, executor, node.clock},
-                             std::move(around), *std::move(machine));
+                             std::move(host_hooks), *std::move(machine));
   if (!host.ok()) return host.status();
   host_ = *std::move(host);
-  reconciler_.emplace(site_, *this);
+  reconciler_.emplace(context_, *this);
   links_.Start(&host_->group());
   for (const ReplicaId voter : spec_.voters) links_.Meet(voter);
   return Status::Ok();
 }
 
 host::HostOptions Replica::Options(Done on_damage) {
-  host::HostOptions options = site_.options.host;
+  host::HostOptions options = context_.options.host;
   options.cluster = ClusterId(spec_.group.value);
-  options.self = {site_.self, spec_.name, {}, {}};
+  options.self = {context_.self, spec_.name, {}, {}};
   replica::GroupOptions& group = options.group;
   group.group = spec_.group;
   group.protocol = spec_.protocol;
   group.core.self = spec_.self;
   group.core.initial = {spec_.voters, {}, {}};
-  group.core.seed = site_.random.Next();
+  group.core.seed = context_.random.Next();
   group.hold = [this] { return held_.load(std::memory_order_relaxed); };
   group.may_sleep = [this] { return !leads() || (!strand_->offloaded() && HearsAMajority() && !reconciler_->HasWork()); };
   group.on_failure = [this, on_damage = std::move(on_damage)](const Status& why) {
     strand_->ReturnToMain(
-        std::bind_front(why.code() == StatusCode::kDataLoss ? on_damage : site_.options.host.group.on_failure, why));
+        std::bind_front(why.code() == StatusCode::kDataLoss ? on_damage : context_.options.host.group.on_failure, why));
   };
   if (group.on_forgetful) {
     group.on_forgetful = [this](ReplicaId peer) {
-      strand_->ReturnToMain(std::bind_front(site_.options.host.group.on_forgetful, site_.NodeOf(peer)));
+      strand_->ReturnToMain(std::bind_front(context_.options.host.group.on_forgetful, context_.NodeOf(peer)));
     };
   }
   return options;
@@ -107,7 +107,7 @@ void Replica::Follow(const coord::Space& space) {
 
 bool Replica::HearsAMajority() const {
   const std::vector<ReplicaId>& voters = host_->group().membership().voters;
-  return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return site_.Hears(voter); }) > std::ssize(voters);
+  return 2 * std::ranges::count_if(voters, [this](ReplicaId voter) { return context_.Hears(voter); }) > std::ssize(voters);
 }
 
 // A leader that still hears a majority has nothing to find out.
@@ -138,7 +138,7 @@ bool Replica::leads() const {
 
 coord::ClusterView Replica::view() const {
   coord::ClusterView view = host_->backend().cluster();
-  view.leader = site_.NodeOf(view.leader);
+  view.leader = context_.NodeOf(view.leader);
   view.self_is_learner = false;
   return view;
 }
@@ -153,14 +153,14 @@ void Replica::MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done
 }
 
 void Replica::WithFreshClock(Done done) {
-  if (site_.now_ns() < applied_at_ns_ + kFreshNs || !host_->machine().HasChores()) return done({});
+  if (context_.now_ns() < applied_at_ns_ + kFreshNs || !host_->machine().HasChores()) return done({});
   ProposeAsServer(host_->backend(), coord::AdvanceTime{}, std::move(done));
 }
 
 void Replica::KeepLast(Done done) {
   if (kept_ || keeping_) return done(kept_ ? Status() : Status::Unavailable("it is being saved"));
   keeping_ = true;
-  site_.options.keep_last(*this, [this, done = std::move(done)](const Status& status) {
+  context_.options.keep_last(*this, [this, done = std::move(done)](const Status& status) {
     keeping_ = false;
     kept_ = status.ok();
     done(status);

@@ -42,7 +42,7 @@ class Replica {
   };
 
   // Blocks while it reads what the store has. REQUIRES that its group has begun in the log.
-  static Result<std::unique_ptr<Replica>> Open(Site& site, ReplicaSpec spec, Sinks sinks);
+  static Result<std::unique_ptr<Replica>> Open(SpaceContext& context, ReplicaSpec spec, Sinks sinks);
 
   host::GroupHost& host() const {
     CHECK(strand_->IsWithCaller());
@@ -90,18 +90,18 @@ class Replica {
   std::uint64_t load() const;      // entries and read barriers a second, lately
 
  private:
-  Replica(Site& site, ReplicaSpec spec) : site_(site), spec_(std::move(spec)) {}
+  Replica(SpaceContext& context, ReplicaSpec spec) : context_(context), spec_(std::move(spec)) {}
   Status Start(Sinks sinks);
   host::HostOptions Options(Done on_damage);
   void Stir();
   void MeetMembers();
   bool HearsAMajority() const;
 
-  Site& site_;
+  SpaceContext& context_;
   const ReplicaSpec spec_;
-  const std::shared_ptr<edge::Strand> strand_ = site_.StrandOf(spec_.group);
-  ReplicaLog log_{site_.node.log, *strand_};
-  ReplicaLinks links_{site_.router, *strand_, spec_.self};
+  const std::shared_ptr<edge::Strand> strand_ = context_.StrandOf(spec_.group);
+  ReplicaLog log_{context_.node.log, *strand_};
+  ReplicaLinks links_{context_.router, *strand_, spec_.self};
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<host::GroupHost> host_;
   std::optional<Reconciler> reconciler_;

@@ -29,7 +29,7 @@ enum class Channel : std::uint8_t {
   kRemote = 4,
   kTransactions = 5,
   kBackups = 6,
-  kDoors = 7,
+  kRelay = 7,
   kAudit = 8
 };
 

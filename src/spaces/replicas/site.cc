@@ -33,7 +33,7 @@ SpaceManagerOptions OptionsForSpaces(host::HostOptions of_first_group) {
   return options;
 }
 
-std::shared_ptr<edge::Strand> Site::StrandOf(GroupId group) {
+std::shared_ptr<edge::Strand> SpaceContext::StrandOf(GroupId group) {
   if (strands.size() > 2 * strands_swept) {
     std::erase_if(strands, [](const auto& one) { return one.second.expired(); });
     strands_swept = strands.size();
@@ -44,22 +44,22 @@ std::shared_ptr<edge::Strand> Site::StrandOf(GroupId group) {
   return strand;
 }
 
-ReplicaId Site::NodeOf(ReplicaId replica) const {
+ReplicaId SpaceContext::NodeOf(ReplicaId replica) const {
   if (coord::NodeTagOf(replica) == coord::NodeTagOf(self)) return self;
   const Router::Peer* peer = router.Find(replica);
   return peer == nullptr ? ReplicaId() : peer->node;
 }
 
-void Site::Put(coord::Space space, Done done) const {
+void SpaceContext::Put(coord::Space space, Done done) const {
   ++space.version;
   ProposeAsServer(first_group.backend(), coord::PutSpace{coord::RowOf(space)}, std::move(done));
 }
 
-void Site::Erase(const coord::Space& space, Done done) const {
+void SpaceContext::Erase(const coord::Space& space, Done done) const {
   ProposeAsServer(first_group.backend(), coord::EraseSpace{space.group, space.version}, std::move(done));
 }
 
-void Site::Put(coord::PlacementPolicy policy, Done done) const {
+void SpaceContext::Put(coord::PlacementPolicy policy, Done done) const {
   ++policy.version;
   ProposeAsServer(first_group.backend(), coord::PutPolicy{coord::RowOf(policy)}, std::move(done));
 }

@@ -45,7 +45,7 @@ struct SpaceManagerOptions {
 // With the bounds of one space among many, which are lower than a lone group's.
 SpaceManagerOptions OptionsForSpaces(host::HostOptions of_first_group);
 
-struct Site {
+struct SpaceContext {
   const SpaceManagerOptions options;
   const ReplicaId self;  // the node
   const host::NodeServices node;

@@ -17,20 +17,20 @@ constexpr std::uint64_t kRestAfterFailureNs = 500'000'000;
 
 }  // namespace
 
-Reconciler::Reconciler(Site& site, Replica& replica)
-    : site_(site), replica_(replica), control_(replica.host().group()), reconfiguration_(replica.spec().self, control_, true) {}
+Reconciler::Reconciler(SpaceContext& context, Replica& replica)
+    : context_(context), replica_(replica), control_(replica.host().group()), reconfiguration_(replica.spec().self, control_, true) {}
 
 const coord::DesiredConfig& Reconciler::desired_config() const {
   return replica_.host().machine().spaces().desired_config();
 }
 
 const coord::Space* Reconciler::space() const {
-  return site_.table().Find(replica_.spec().group);
+  return context_.table().Find(replica_.spec().group);
 }
 
 Reconciler::Step Reconciler::Next() const {
   if (!control_.leads()) return Step::kNone;
-  if (replica_.host().machine().feature_level() < site_.first_group.machine().feature_level()) return Step::kLevel;
+  if (replica_.host().machine().feature_level() < context_.first_group.machine().feature_level()) return Step::kLevel;
   const coord::Space* row = space();
   if (row != nullptr && row->phase == coord::Space::Phase::kForced) return Step::kNone;
   const std::uint64_t followed = std::max<std::uint64_t>(desired_config().generation, 1);
@@ -47,7 +47,7 @@ Reconciler::Step Reconciler::Next() const {
 
 void Reconciler::Follow(const coord::Space& row) {
   followed_ = {row.phase == coord::Space::Phase::kServing && !row.moving(), row.generation,
-               site_.first_group.machine().feature_level()};
+               context_.first_group.machine().feature_level()};
 }
 
 bool Reconciler::IsSettled() const {
@@ -62,13 +62,13 @@ bool Reconciler::MembersAreWanted() const {
 }
 
 void Reconciler::Tick() {
-  if (awaiting_ || !replica_.host().present().now() || site_.now_ns() < rest_until_ns_) return;
+  if (awaiting_ || !replica_.host().present().now() || context_.now_ns() < rest_until_ns_) return;
   coord::Backend& own = replica_.host().backend();
   switch (Next()) {
     case Step::kNone:
       return reconfiguration_.Tick({});
     case Step::kLevel:
-      return ProposeAsServer(own, coord::RaiseFeatureLevel{site_.first_group.machine().feature_level(), {}}, Await());
+      return ProposeAsServer(own, coord::RaiseFeatureLevel{context_.first_group.machine().feature_level(), {}}, Await());
     case Step::kLogDesiredConfig: {
       const coord::DesiredConfig next{space()->generation, space()->wanted, space()->phase == coord::Space::Phase::kClosing};
       return ProposeAsServer(own, coord::SetDesiredConfig{coord::RowOf(next)}, Await());
@@ -85,7 +85,7 @@ void Reconciler::Tick() {
 void Reconciler::ChangeMembers() {
   const std::vector<ReplicaId>& wanted = desired_config().wanted;
   const std::vector<ReplicaId>& voters = control_.membership().voters;
-  const auto heard = [this](ReplicaId replica) { return site_.Hears(replica); };
+  const auto heard = [this](ReplicaId replica) { return context_.Hears(replica); };
   const bool suffice =
       std::ranges::includes(voters, wanted) && 2 * std::ranges::count_if(wanted, heard) > std::ssize(wanted);
   if (to_load_.generation != desired_config().generation) to_load_ = {desired_config().generation, replica_.host().machine().applied()};
@@ -111,7 +111,7 @@ bool Reconciler::NewcomersHaveLoaded() {
     std::erase_if(newcomers, [row](ReplicaId replica) { return std::ranges::binary_search(row->voters, replica); });
   }
   const GroupId group = replica_.spec().group;
-  site_.collect_status(group, [group, wanted, newcomers, index = to_load_.index,
+  context_.collect_status(group, [group, wanted, newcomers, index = to_load_.index,
                             done = Await([this] { to_load_.reached = true; })](Reports reports) {
     const auto has_loaded = [&](ReplicaId replica) {
       return std::ranges::any_of(reports[group], [&](const ReplicaReport& one) {
@@ -142,15 +142,15 @@ void Reconciler::Report() {
   coord::Space row = *space();
   row.voters = row.wanted;
   row.leaving.clear();
-  site_.Put(std::move(row), Await());
+  context_.Put(std::move(row), Await());
 }
 
 void Reconciler::End() {
   if (replica_.host().machine().participant().needed() && !QUORATE_BUG(across_deleted_space_leaves_early)) return;
-  rest_until_ns_ = site_.now_ns() + kSaveAgainNs;
+  rest_until_ns_ = context_.now_ns() + kSaveAgainNs;
   replica_.KeepLast(Await([this] {
     rest_until_ns_ = 0;
-    if (Next() == Step::kEnd) site_.Erase(*space(), Await());
+    if (Next() == Step::kEnd) context_.Erase(*space(), Await());
   }));
 }
 
@@ -160,7 +160,7 @@ Done Reconciler::Await(std::function<void()> then) {
     if (alive.expired()) return;
     awaiting_ = false;
     if (status.ok()) return then();
-    rest_until_ns_ = std::max(rest_until_ns_, site_.now_ns() + kRestAfterFailureNs);
+    rest_until_ns_ = std::max(rest_until_ns_, context_.now_ns() + kRestAfterFailureNs);
   };
 }
 

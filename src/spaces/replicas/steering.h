@@ -21,7 +21,7 @@ namespace quorate::fleet {
 
 class Reconciler {
  public:
-  Reconciler(Site& site, Replica& replica);
+  Reconciler(SpaceContext& context, Replica& replica);
   bool HasWork() const { return Next() != Step::kNone; }
   void Tick();
   void Follow(const coord::Space& row);  // it has changed, or the fleet's feature level has
@@ -40,7 +40,7 @@ class Reconciler {
   // No other step is taken until it was called; `then` only after a success, and while this is there.
   Done Await(std::function<void()> then = [] {});
 
-  Site& site_;
+  SpaceContext& context_;
   Replica& replica_;
   members::GroupControl control_;
   members::Reconfiguration reconfiguration_;

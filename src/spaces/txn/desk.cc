@@ -17,12 +17,12 @@ struct Errands {
   Status first = {};
 };
 
-void RunErrand(Desk& desk, const std::shared_ptr<Errands>& all) {
+void RunErrand(TransactionContext& context, const std::shared_ptr<Errands>& all) {
   if (all->begun == all->count) return;
-  desk.After(0, [&desk, all, number = all->begun++] {
-    all->work(number, [&desk, all](const Status& status) {
+  context.After(0, [&context, all, number = all->begun++] {
+    all->work(number, [&context, all](const Status& status) {
       if (all->first.ok()) all->first = status;
-      ++all->ended == all->count ? all->done(all->first) : RunErrand(desk, all);
+      ++all->ended == all->count ? all->done(all->first) : RunErrand(context, all);
     });
   });
 }
@@ -30,20 +30,20 @@ void RunErrand(Desk& desk, const std::shared_ptr<Errands>& all) {
 }  // namespace
 
 template <class Task>
-auto Desk::WhileThere(Task task) {
+auto TransactionContext::WhileThere(Task task) {
   return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](auto&&... told) mutable {
     if (!alive.expired()) task(told...);
   };
 }
 
-coord::Backend& Desk::BackendOf(GroupId group) {
+coord::Backend& TransactionContext::BackendOf(GroupId group) {
   Used& used = used_[group];
   if (!used.backend) used.backend = spaces_.Find(group);
   used.lately = true;
   return *used.backend;
 }
 
-void Desk::LetGoOfUnused() {
+void TransactionContext::LetGoOfUnused() {
   if (now_ns() < let_go_at_ns_) return;
   let_go_at_ns_ = now_ns() + kUnusedNs;
   std::erase_if(used_, [](const auto& one) { return !one.second.lately; });
@@ -51,7 +51,7 @@ void Desk::LetGoOfUnused() {
   for (auto& [group, used] : used_) used.lately = false;
 }
 
-void Desk::Propose(GroupId group, const coord::RequestContext& context, coord::Command command, Replied done) {
+void TransactionContext::Propose(GroupId group, const coord::RequestContext& context, coord::Command command, Replied done) {
   auto told = [done = std::move(done)](Result<coord::CommandOutcome>& outcome) {
     if (!outcome.ok()) return done(outcome.status());
     if (!outcome->status.ok()) return done(outcome->status);
@@ -61,15 +61,15 @@ void Desk::Propose(GroupId group, const coord::RequestContext& context, coord::C
   BackendOf(group).Propose(context, std::move(command), WhileThere(std::move(told)));
 }
 
-void Desk::Barrier(GroupId group, std::uint64_t deadline_ns, Done done) {
+void TransactionContext::Barrier(GroupId group, std::uint64_t deadline_ns, Done done) {
   BackendOf(group).ReadBarrier({deadline_ns, {}}, WhileThere(std::move(done)));
 }
 
-void Desk::ReadLocally(GroupId group, const coord::RequestContext& context, coord::Query query, Read done) {
+void TransactionContext::ReadLocally(GroupId group, const coord::RequestContext& context, coord::Query query, Read done) {
   BackendOf(group).Read(context, std::move(query), WhileThere(std::move(done)));
 }
 
-void Desk::ReadLatest(GroupId group, const coord::RequestContext& context, coord::Query query, Read done) {
+void TransactionContext::ReadLatest(GroupId group, const coord::RequestContext& context, coord::Query query, Read done) {
   Barrier(group, context.deadline_ns,
           [this, group, context, query = std::move(query), done = std::move(done)](const Status& passed) mutable {
             if (!passed.ok()) return done(passed);
@@ -77,20 +77,20 @@ void Desk::ReadLatest(GroupId group, const coord::RequestContext& context, coord
           });
 }
 
-void Desk::After(std::uint64_t delay_ns, std::function<void()> task) {
-  if (delay_ns == 0) return site.node.executor.Post(WhileThere(std::move(task)));
-  site.node.executor.After(delay_ns, WhileThere(std::move(task)));
+void TransactionContext::After(std::uint64_t delay_ns, std::function<void()> task) {
+  if (delay_ns == 0) return space_context.node.executor.Post(WhileThere(std::move(task)));
+  space_context.node.executor.After(delay_ns, WhileThere(std::move(task)));
 }
 
-void Desk::ForEach(std::size_t count, std::function<void(std::size_t, Done)> work, Done done) {
+void TransactionContext::ForEach(std::size_t count, std::function<void(std::size_t, Done)> work, Done done) {
   if (count == 0) return After(0, [done = std::move(done)] { done({}); });
   const auto all = std::make_shared<Errands>(Errands{count, std::move(work), std::move(done)});
   for (std::size_t i = 0; i < std::min(count, kSpacesAtOnce); ++i) RunErrand(*this, all);
 }
 
-std::string Desk::NameOf(GroupId group) const {
+std::string TransactionContext::NameOf(GroupId group) const {
   if (group == coord::kSystemGroup) return std::string(coord::kDefaultSpace);
-  const coord::Space* space = site.table().Find(group);
+  const coord::Space* space = space_context.table().Find(group);
   return space == nullptr ? "(deleted)" : space->name;
 }
 

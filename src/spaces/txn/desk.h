@@ -26,9 +26,9 @@ inline constexpr std::uint64_t kPatienceNs = 2'000 * kMs;  // with one request t
 
 using Replied = std::function<void(const Result<std::string>&)>;
 
-class Desk {
+class TransactionContext {
  public:
-  Desk(Site& of_node, coord::Spaces& spaces) : site(of_node), spaces_(spaces) {}
+  TransactionContext(SpaceContext& of_node, coord::Spaces& spaces) : space_context(of_node), spaces_(spaces) {}
 
   void Propose(GroupId group, const coord::RequestContext& context, coord::Command command, Replied done);
   void Barrier(GroupId group, std::uint64_t deadline_ns, Done done);
@@ -42,12 +42,12 @@ class Desk {
   bool MayHaveUsers(GroupId group) { return BackendOf(group).cluster().auth_enabled; }  // as far as this node knows
 
   coord::RequestContext AsServer() const { return {now_ns() + kPatienceNs, coord::ServerIdentity()}; }
-  std::uint64_t now_ns() const { return site.now_ns(); }
-  std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(site.node.clock.WallNs()) / kMs; }
+  std::uint64_t now_ns() const { return space_context.now_ns(); }
+  std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(space_context.node.clock.WallNs()) / kMs; }
   std::string NameOf(GroupId group) const;
-  AttemptId NewAttempt() { return {site.self, site.node.log.incarnation(), ++attempts_}; }
+  AttemptId NewAttempt() { return {space_context.self, space_context.node.log.incarnation(), ++attempts_}; }
 
-  Site& site;
+  SpaceContext& space_context;
   TransactionCounts counts;
   txn::LimitTimers limits;        // of transactions with databases
   std::set<AttemptId> undecided;  // this node's own

@@ -20,17 +20,17 @@ constexpr std::uint64_t kRestBetweenDrainsNs = 1'000 * kMs;
 using HeldVisitor = std::function<Status(GroupId, const std::vector<Held>&)>;
 
 // Calls `done` with the first error of a read or of `visit`. A deleted space holds nothing.
-void VisitHeld(Desk& desk, const std::set<GroupId>& spaces, std::uint64_t deadline_ns, HeldVisitor visit, Done done) {
-  const auto read = [&desk, groups = std::vector(spaces.begin(), spaces.end()), deadline_ns, visit = std::move(visit)](
+void VisitHeld(TransactionContext& context, const std::set<GroupId>& spaces, std::uint64_t deadline_ns, HeldVisitor visit, Done done) {
+  const auto read = [&context, groups = std::vector(spaces.begin(), spaces.end()), deadline_ns, visit = std::move(visit)](
                         std::size_t i, const Done& next) {
-    desk.ReadLatest(groups[i], {deadline_ns, coord::ServerIdentity()}, coord::PartQuery{Encode(Question())},
-                    [&desk, group = groups[i], visit, next](const Result<coord::Answer>& answer) {
+    context.ReadLatest(groups[i], {deadline_ns, coord::ServerIdentity()}, coord::PartQuery{Encode(Question())},
+                    [&context, group = groups[i], visit, next](const Result<coord::Answer>& answer) {
                       Result<std::vector<Held>> held = MessageIn<std::vector<Held>>(BytesOf(answer));
                       if (IsDeleted(held.status())) held = std::vector<Held>();
-                      next(InSpace(held.ok() ? visit(group, *held) : held.status(), desk.NameOf(group)));
+                      next(InSpace(held.ok() ? visit(group, *held) : held.status(), context.NameOf(group)));
                     });
   };
-  desk.ForEach(spaces.size(), read, std::move(done));
+  context.ForEach(spaces.size(), read, std::move(done));
 }
 
 Status BackupBlockedBy(const Held& part) {
@@ -42,15 +42,15 @@ Status BackupBlockedBy(const Held& part) {
 // Waits for the parts that hold keys when it first reads a space. It ignores later parts, so it ends under any load.
 class OldHoldsWait final : public std::enable_shared_from_this<OldHoldsWait> {
  public:
-  OldHoldsWait(Desk& desk, const std::vector<GroupId>& groups, std::uint64_t limit_ns, Done done)
-      : desk_(desk), limit_ns_(limit_ns), done_(std::move(done)), pending_(groups.begin(), groups.end()) {}
+  OldHoldsWait(TransactionContext& context, const std::vector<GroupId>& groups, std::uint64_t limit_ns, Done done)
+      : context_(context), limit_ns_(limit_ns), done_(std::move(done)), pending_(groups.begin(), groups.end()) {}
 
   void Poll() {
-    VisitHeld(desk_, pending_, /*deadline_ns=*/0, std::bind_front(&OldHoldsWait::Note, this),
+    VisitHeld(context_, pending_, /*deadline_ns=*/0, std::bind_front(&OldHoldsWait::Note, this),
               [this, self = shared_from_this()](const Status& status) {
-                if (coord::ReasonOf(status) != coord::Reason::kHeld || desk_.now_ns() >= limit_ns_)
+                if (coord::ReasonOf(status) != coord::Reason::kHeld || context_.now_ns() >= limit_ns_)
                   return done_(status);
-                desk_.After(kDrainLookNs, [self] { self->Poll(); });
+                context_.After(kDrainLookNs, [self] { self->Poll(); });
               });
   }
 
@@ -65,7 +65,7 @@ class OldHoldsWait final : public std::enable_shared_from_this<OldHoldsWait> {
     return {};
   }
 
-  Desk& desk_;
+  TransactionContext& context_;
   const std::uint64_t limit_ns_;
   const Done done_;
   std::set<GroupId> pending_;
@@ -73,18 +73,18 @@ class OldHoldsWait final : public std::enable_shared_from_this<OldHoldsWait> {
 };
 
 // After the first failure no further gate is closed.
-void SetGates(Desk& desk, const Gate& gate, std::uint64_t closed_ms, Done done) {
-  const auto set = [&desk, gate, closed_ms, failed = std::make_shared<bool>()](std::size_t i, const Done& next) {
+void SetGates(TransactionContext& context, const Gate& gate, std::uint64_t closed_ms, Done done) {
+  const auto set = [&context, gate, closed_ms, failed = std::make_shared<bool>()](std::size_t i, const Done& next) {
     if (*failed && closed_ms != 0) return next({});
     const GroupId group = gate.groups[i];
-    desk.Propose(group, {0, coord::ServerIdentity()}, {{}, coord::SetGate{gate.id, closed_ms}},
-                 [&desk, group, failed, next](const Result<std::string>& reply) {
+    context.Propose(group, {0, coord::ServerIdentity()}, {{}, coord::SetGate{gate.id, closed_ms}},
+                 [&context, group, failed, next](const Result<std::string>& reply) {
                    if (reply.ok() || IsDeleted(reply.status())) return next({});
                    *failed = true;
-                   next(InSpace(reply.status(), desk.NameOf(group)));
+                   next(InSpace(reply.status(), context.NameOf(group)));
                  });
   };
-  desk.ForEach(gate.groups.size(), set, std::move(done));
+  context.ForEach(gate.groups.size(), set, std::move(done));
 }
 
 // Rounds of setting gates and looking at what is held. A part that a record decides cannot let go, so it would wait at
@@ -92,11 +92,11 @@ void SetGates(Desk& desk, const Gate& gate, std::uint64_t closed_ms, Done done) 
 // that holds anything is nobody's later one: so they come to rest one after the other.
 class Closing final : public std::enable_shared_from_this<Closing> {
  public:
-  Closing(Desk& desk, const Gate& gate, std::uint64_t closed_ms, Done done)
-      : desk_(desk),
+  Closing(TransactionContext& context, const Gate& gate, std::uint64_t closed_ms, Done done)
+      : context_(context),
         id_(gate.id),
         closed_ms_(closed_ms),
-        limit_ns_(desk.now_ns() + std::min(closed_ms / 2, kDrainMs + gate.groups.size()) * kMs),
+        limit_ns_(context.now_ns() + std::min(closed_ms / 2, kDrainMs + gate.groups.size()) * kMs),
         done_(std::move(done)),
         all_(gate.groups.begin(), gate.groups.end()),
         open_(all_),
@@ -108,18 +108,18 @@ class Closing final : public std::enable_shared_from_this<Closing> {
     std::ranges::set_difference(needed_, open_, std::back_inserter(to_open.groups));
     open_ = std::exchange(needed_, {});
     unsettled_.insert(open_.begin(), open_.end());
-    SetGates(desk_, to_close, closed_ms_, [this, self = shared_from_this(), to_open](const Status& closed) {
+    SetGates(context_, to_close, closed_ms_, [this, self = shared_from_this(), to_open](const Status& closed) {
       if (!closed.ok()) return done_(closed);
-      SetGates(desk_, to_open, 0, [this, self](const Status& opened) { opened.ok() ? Look() : done_(opened); });
+      SetGates(context_, to_open, 0, [this, self](const Status& opened) { opened.ok() ? Look() : done_(opened); });
     });
   }
 
  private:
   void Look() {
-    VisitHeld(desk_, unsettled_, desk_.now_ns() + kPatienceNs, std::bind_front(&Closing::Note, this),
+    VisitHeld(context_, unsettled_, context_.now_ns() + kPatienceNs, std::bind_front(&Closing::Note, this),
               [this, self = shared_from_this()](const Status& why_not) {
-                if (unsettled_.empty() || (!why_not.ok() && desk_.now_ns() >= limit_ns_)) return done_(why_not);
-                desk_.After(kDrainLookNs, [self] { self->Round(); });
+                if (unsettled_.empty() || (!why_not.ok() && context_.now_ns() >= limit_ns_)) return done_(why_not);
+                context_.After(kDrainLookNs, [self] { self->Round(); });
               });
   }
 
@@ -137,7 +137,7 @@ class Closing final : public std::enable_shared_from_this<Closing> {
     return BackupBlockedBy(held.front());
   }
 
-  Desk& desk_;
+  TransactionContext& context_;
   const std::uint64_t id_, closed_ms_, limit_ns_;
   const Done done_;
   const std::set<GroupId> all_;
@@ -153,43 +153,43 @@ struct GateRequest {
   std::function<void(Result<Gate>)> done;
 };
 
-void WaitThenClose(Desk& desk, const std::shared_ptr<const GateRequest>& request);
+void WaitThenClose(TransactionContext& context, const std::shared_ptr<const GateRequest>& request);
 
 // Each try has its own gate id. Otherwise a delayed command of an earlier try could hide that the gate had lapsed.
-void CloseAndDrain(Desk& desk, const std::shared_ptr<const GateRequest>& request) {
-  const Gate gate{desk.site.random.Next(), request->groups};
-  const auto on_drained = [&desk, request, gate](const Status& drained) {
+void CloseAndDrain(TransactionContext& context, const std::shared_ptr<const GateRequest>& request) {
+  const Gate gate{context.space_context.random.Next(), request->groups};
+  const auto on_drained = [&context, request, gate](const Status& drained) {
     if (drained.ok()) return request->done(gate);
-    OpenGate(desk, gate, [&desk, request, drained](const Status&) {
-      if (desk.now_ns() + 2 * kRestBetweenDrainsNs >= request->limit_ns) return request->done(drained);
-      desk.After(kRestBetweenDrainsNs, [&desk, request] { WaitThenClose(desk, request); });
+    OpenGate(context, gate, [&context, request, drained](const Status&) {
+      if (context.now_ns() + 2 * kRestBetweenDrainsNs >= request->limit_ns) return request->done(drained);
+      context.After(kRestBetweenDrainsNs, [&context, request] { WaitThenClose(context, request); });
     });
   };
-  std::make_shared<Closing>(desk, gate, request->closed_ms, on_drained)->Round();
+  std::make_shared<Closing>(context, gate, request->closed_ms, on_drained)->Round();
 }
 
-void WaitThenClose(Desk& desk, const std::shared_ptr<const GateRequest>& request) {
-  const auto close = [&desk, request](const Status& ended) {
-    ended.ok() ? CloseAndDrain(desk, request) : request->done(ended);
+void WaitThenClose(TransactionContext& context, const std::shared_ptr<const GateRequest>& request) {
+  const auto close = [&context, request](const Status& ended) {
+    ended.ok() ? CloseAndDrain(context, request) : request->done(ended);
   };
-  std::make_shared<OldHoldsWait>(desk, request->groups, request->limit_ns, close)->Poll();
+  std::make_shared<OldHoldsWait>(context, request->groups, request->limit_ns, close)->Poll();
 }
 
 }  // namespace
 
-void CloseGate(Desk& desk, std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done) {
+void CloseGate(TransactionContext& context, std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done) {
   const auto request =
       std::make_shared<const GateRequest>(GateRequest{std::move(groups), std::max<std::uint64_t>(limits.closed_ms, 1),
-                                                      desk.now_ns() + limits.wait_ms * kMs, std::move(done)});
-  desk.Barrier(coord::kSystemGroup, 0, [&desk, request](const Status& passed) {
+                                                      context.now_ns() + limits.wait_ms * kMs, std::move(done)});
+  context.Barrier(coord::kSystemGroup, 0, [&context, request](const Status& passed) {
     if (!passed.ok()) return request->done(passed);
-    if (desk.site.first_group.machine().feature_level() < coord::kTransactionsLevel) return request->done(Gate());
-    WaitThenClose(desk, request);
+    if (context.space_context.first_group.machine().feature_level() < coord::kTransactionsLevel) return request->done(Gate());
+    WaitThenClose(context, request);
   });
 }
 
-void OpenGate(Desk& desk, const Gate& gate, Done done) {
-  SetGates(desk, gate, 0, std::move(done));
+void OpenGate(TransactionContext& context, const Gate& gate, Done done) {
+  SetGates(context, gate, 0, std::move(done));
 }
 
 }  // namespace quorate::fleet::across

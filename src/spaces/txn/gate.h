@@ -13,7 +13,7 @@
 
 namespace quorate::fleet::across {
 
-void CloseGate(Desk& desk, std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done);
-void OpenGate(Desk& desk, const Gate& gate, Done done);
+void CloseGate(TransactionContext& context, std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done);
+void OpenGate(TransactionContext& context, const Gate& gate, Done done);
 
 }  // namespace quorate::fleet::across

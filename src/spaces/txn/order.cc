@@ -53,8 +53,8 @@ Status SpaceDoesNotAnswer(const Status& silence) {
       "quorate: a space does not answer, and this try has changed nothing: " + silence.message());
 }
 
-OrderPtr Order::Take(Desk& desk, Outbox& outbox, txn::Transaction transaction, Transactions::Answered done) {
-  auto order = std::make_shared<Order>(Order{desk, outbox, std::move(done), GiveUpTimeNs(transaction, desk.now_ns()),
+OrderPtr Order::Take(TransactionContext& context, Outbox& outbox, txn::Transaction transaction, Transactions::Answered done) {
+  auto order = std::make_shared<Order>(Order{context, outbox, std::move(done), GiveUpTimeNs(transaction, context.now_ns()),
                                              transaction.revisions, std::move(transaction.id)});
   std::vector<txn::Part>& parts = transaction.parts;
   if (const Status sound = CheckParts(parts); !sound.ok()) {
@@ -88,7 +88,7 @@ OrderPtr Order::Take(Desk& desk, Outbox& outbox, txn::Transaction transaction, T
 }
 
 coord::RequestContext Order::ContextFor(std::size_t place) const {
-  return {terms.way == Way::kAlone ? deadline_ns : std::min(deadline_ns, desk.now_ns() + kPatienceNs),
+  return {terms.way == Way::kAlone ? deadline_ns : std::min(deadline_ns, context.now_ns() + kPatienceNs),
           shares[place].who};
 }
 
@@ -97,11 +97,11 @@ void Order::Prepare(std::size_t place, const Terms& with, std::function<void(Res
   coord::Command command{{}, coord::PreparePart{Encode(with), share.part.request, share.part.unchanged}};
   command.envelope.fences = share.fences;
   // `told` keeps this order.
-  desk.Propose(terms.groups[place], ContextFor(place), std::move(command),
+  context.Propose(terms.groups[place], ContextFor(place), std::move(command),
                [this, place, told = std::move(told)](const Result<std::string>& reply) {
                  Result<Vote> vote = MessageIn<Vote>(reply);
                  if (!vote.ok()) {
-                   if (IsSilence(vote.status())) desk.silent.insert(terms.groups[place]);
+                   if (IsSilence(vote.status())) context.silent.insert(terms.groups[place]);
                    return told(InSpace(vote.status(), shares[place].space));
                  }
                  if (writes && !IsCommitted(vote->standing.stage)) vote->revision = 0;
@@ -111,9 +111,9 @@ void Order::Prepare(std::size_t place, const Terms& with, std::function<void(Res
 
 void Order::Retry(const Status& why, std::function<void()> again) {
   const bool passes = IsSilence(why) || coord::ReasonOf(why) == coord::Reason::kHeld;
-  if (!passes || desk.now_ns() + (retries == 0 ? 0 : kMarginNs) >= deadline_ns) return Fail(why);
-  ++desk.counts.retries;
-  desk.After(retries++ == 0 ? 0 : kRetryPauseNs, std::move(again));
+  if (!passes || context.now_ns() + (retries == 0 ? 0 : kMarginNs) >= deadline_ns) return Fail(why);
+  ++context.counts.retries;
+  context.After(retries++ == 0 ? 0 : kRetryPauseNs, std::move(again));
 }
 
 void Order::Answer(const std::vector<Vote>& votes) {
@@ -131,7 +131,7 @@ void Order::Answer(const std::vector<Vote>& votes) {
     if (responses) part.responses = *std::move(responses);
   }
   if (terms.way != Way::kRecord)
-    ++(answer.repeated ? desk.counts.repeated : writes ? desk.counts.committed : desk.counts.read_only);
+    ++(answer.repeated ? context.counts.repeated : writes ? context.counts.committed : context.counts.read_only);
   std::exchange(done, nullptr)(std::move(answer));
 }
 
@@ -143,8 +143,8 @@ void Order::Fail(const Status& why) {
   } else if (IsSilence(why)) {
     told = SpaceDoesNotAnswer(why);
   }
-  ++(in_doubt ? desk.counts.unknown : desk.counts.refused);
-  desk.After(0, [to = std::exchange(done, nullptr), told] { to(told); });
+  ++(in_doubt ? context.counts.unknown : context.counts.refused);
+  context.After(0, [to = std::exchange(done, nullptr), told] { to(told); });
 }
 
 }  // namespace quorate::fleet::across

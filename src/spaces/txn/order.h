@@ -24,7 +24,7 @@ struct Order {
   };
 
   // Null: it is refused.
-  static std::shared_ptr<Order> Take(Desk& desk, Outbox& outbox, txn::Transaction transaction,
+  static std::shared_ptr<Order> Take(TransactionContext& context, Outbox& outbox, txn::Transaction transaction,
                                      Transactions::Answered done);
 
   coord::RequestContext ContextFor(std::size_t place) const;
@@ -35,7 +35,7 @@ struct Order {
   void Answer(const std::vector<Vote>& votes);
   void Fail(const Status& why);
 
-  Desk& desk;
+  TransactionContext& context;
   Outbox& outbox;
   Transactions::Answered done;
   std::uint64_t deadline_ns = 0;

@@ -23,7 +23,7 @@ void Outbox::Send(GroupId group, Step step, bool urgent, Told told) {
 
 void Outbox::FlushAfter(std::uint64_t delay_ns, bool* planned) {
   if (std::exchange(*planned, true)) return;
-  desk_.After(delay_ns, [this, planned] {
+  context_.After(delay_ns, [this, planned] {
     *planned = false;
     Flush();
   });
@@ -39,7 +39,7 @@ void Outbox::Flush() {
   for (auto& [group, batch] : std::exchange(due_, {})) {
     AddForgotten(group, &batch);
     if (!batch.steps.empty())
-      Propose(group, std::make_shared<const Batch>(std::move(batch)), desk_.now_ns() + kPatienceNs);
+      Propose(group, std::make_shared<const Batch>(std::move(batch)), context_.now_ns() + kPatienceNs);
   }
 }
 
@@ -51,7 +51,7 @@ void Outbox::AddForgotten(GroupId group, Batch* batch) {
   std::vector<AttemptId>& attempts = found->second;
   auto end = attempts.begin();
   const auto may_go = [this](const AttemptId& attempt) {
-    return attempt.node != desk_.site.self || desk_.undecided.empty() || attempt < *desk_.undecided.begin();
+    return attempt.node != context_.space_context.self || context_.undecided.empty() || attempt < *context_.undecided.begin();
   };
   for (std::size_t taken = 0; end != attempts.end() && taken < kForgottenMax && may_go(*end); ++taken) ++end;
   for (auto it = end; it != attempts.begin();) batch->steps.push_back({*--it, {Move::Verb::kForget}});
@@ -62,13 +62,13 @@ void Outbox::Propose(GroupId group, const std::shared_ptr<const Batch>& batch, s
   const auto replied = [this, group, batch, deadline_ns](const Result<std::string>& reply) {
     Result<std::vector<Settled>> all = MessageIn<std::vector<Settled>>(reply);
     if (all.ok() && all->size() != batch->steps.size()) all = coord::errors::AnotherExecuted();
-    if (!all.ok() && !IsDeleted(all.status()) && desk_.now_ns() + kResendNs < deadline_ns) {
-      return desk_.After(kResendNs, [this, group, batch, deadline_ns] { Propose(group, batch, deadline_ns); });
+    if (!all.ok() && !IsDeleted(all.status()) && context_.now_ns() + kResendNs < deadline_ns) {
+      return context_.After(kResendNs, [this, group, batch, deadline_ns] { Propose(group, batch, deadline_ns); });
     }
     for (std::size_t i = 0; i < batch->told.size(); ++i)
       all.ok() ? batch->told[i]((*all)[i]) : batch->told[i](all.status());
   };
-  desk_.Propose(group, {deadline_ns, coord::ServerIdentity()}, {{}, coord::SettleParts{Encode(batch->steps)}}, replied);
+  context_.Propose(group, {deadline_ns, coord::ServerIdentity()}, {{}, coord::SettleParts{Encode(batch->steps)}}, replied);
 }
 
 }  // namespace quorate::fleet::across

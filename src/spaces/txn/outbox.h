@@ -18,7 +18,7 @@ class Outbox {
  public:
   using Told = std::function<void(const Result<Settled>&)>;
 
-  explicit Outbox(Desk& desk) : desk_(desk) {}
+  explicit Outbox(TransactionContext& context) : context_(context) {}
 
   void Send(GroupId group, Step step, bool urgent, Told told);
   // Goes with other steps, or at a Tick. What gets lost, a resolver makes up for.
@@ -35,7 +35,7 @@ class Outbox {
   void AddForgotten(GroupId group, Batch* batch);
   void Propose(GroupId group, const std::shared_ptr<const Batch>& batch, std::uint64_t deadline_ns);
 
-  Desk& desk_;
+  TransactionContext& context_;
   std::map<GroupId, Batch> due_;
   std::map<GroupId, std::vector<AttemptId>> to_forget_;
   bool posted_ = false, timed_ = false;

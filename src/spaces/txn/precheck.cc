@@ -21,39 +21,39 @@ struct PartPrecheck {
 };
 using PartPrecheckPtr = std::shared_ptr<const PartPrecheck>;
 
-void SendPrecheck(Desk& desk, const PartPrecheckPtr& part, bool after_barrier, const Done& done) {
-  const auto on_answer = [&desk, part, after_barrier, done](const Result<coord::Answer>& answer) {
+void SendPrecheck(TransactionContext& context, const PartPrecheckPtr& part, bool after_barrier, const Done& done) {
+  const auto on_answer = [&context, part, after_barrier, done](const Result<coord::Answer>& answer) {
     const Status status = answer.status();
     if (status.ok() || status == coord::errors::NoPartMessage()) return done({});  // An older build leaves it to apply.
     if (!IsSilence(status))
-      return after_barrier ? done(InSpace(status, part->space)) : SendPrecheck(desk, part, true, done);
-    if (desk.now_ns() + kPrecheckRetryNs >= part->context.deadline_ns) {
+      return after_barrier ? done(InSpace(status, part->space)) : SendPrecheck(context, part, true, done);
+    if (context.now_ns() + kPrecheckRetryNs >= part->context.deadline_ns) {
       return done(SpaceDoesNotAnswer(InSpace(status, part->space)));
     }
-    desk.After(kPrecheckRetryNs, [&desk, part, after_barrier, done] { SendPrecheck(desk, part, after_barrier, done); });
+    context.After(kPrecheckRetryNs, [&context, part, after_barrier, done] { SendPrecheck(context, part, after_barrier, done); });
   };
-  after_barrier ? desk.ReadLatest(part->group, part->context, part->query, on_answer)
-                : desk.ReadLocally(part->group, part->context, part->query, on_answer);
+  after_barrier ? context.ReadLatest(part->group, part->context, part->query, on_answer)
+                : context.ReadLocally(part->group, part->context, part->query, on_answer);
 }
 
 }  // namespace
 
-void PrecheckParts(Desk& desk, const txn::Transaction& transaction, Done done) {
-  const auto finish = [&desk, done = std::move(done)](const Status& status) {
-    if (!status.ok()) ++desk.counts.refused;
+void PrecheckParts(TransactionContext& context, const txn::Transaction& transaction, Done done) {
+  const auto finish = [&context, done = std::move(done)](const Status& status) {
+    if (!status.ok()) ++context.counts.refused;
     done(status);
   };
   if (const Status valid = CheckParts(transaction.parts); !valid.ok()) return finish(valid);
-  const std::uint64_t deadline_ns = GiveUpTimeNs(transaction, desk.now_ns());
+  const std::uint64_t deadline_ns = GiveUpTimeNs(transaction, context.now_ns());
   std::vector<PartPrecheckPtr> checks;
   for (const txn::Part& part : transaction.parts) {
-    if (!desk.MayHaveUsers(part.group)) continue;
+    if (!context.MayHaveUsers(part.group)) continue;
     checks.push_back(std::make_shared<const PartPrecheck>(
         PartPrecheck{part.group, part.space, {deadline_ns, part.who}, PrecheckOf(part.request, part.unchanged)}));
   }
   if (checks.empty()) return finish({});
-  desk.ForEach(
-      checks.size(), [&desk, checks](std::size_t i, const Done& next) { SendPrecheck(desk, checks[i], false, next); },
+  context.ForEach(
+      checks.size(), [&context, checks](std::size_t i, const Done& next) { SendPrecheck(context, checks[i], false, next); },
       finish);
 }
 

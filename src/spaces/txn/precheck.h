@@ -9,6 +9,6 @@
 namespace quorate::fleet::across {
 
 // See Transactions::Precheck.
-void PrecheckParts(Desk& desk, const txn::Transaction& transaction, Done done);
+void PrecheckParts(TransactionContext& context, const txn::Transaction& transaction, Done done);
 
 }  // namespace quorate::fleet::across

@@ -18,12 +18,12 @@ std::string IdOf(const txn::RecordName& record) {
   return record.id + "/" + std::to_string(record.attempt);
 }
 
-void ReadRecord(Desk& desk, const txn::RecordName& record, ToldRecord told) {
+void ReadRecord(TransactionContext& context, const txn::RecordName& record, ToldRecord told) {
   coord::TxnQuery query;
   for (const txn::KeyRange& range : {txn::Identify(0).next().reads.front(), txn::EntriesOf(record.id)}) {
     query.txn.success.emplace_back(coord::RangeRequest{range.first, range.end});
   }
-  desk.ReadLatest(coord::kSystemGroup, desk.AsServer(), std::move(query),
+  context.ReadLatest(coord::kSystemGroup, context.AsServer(), std::move(query),
                   [record, told = std::move(told)](const Result<coord::Answer>& answer) {
                     if (!answer.ok()) return told(answer.status());
                     std::vector<txn::StoredValue> found;
@@ -41,18 +41,18 @@ void ReadRecord(Desk& desk, const txn::RecordName& record, ToldRecord told) {
                   });
 }
 
-void ReadOrAbortRecord(Desk& desk, const txn::RecordName& record, const ToldRecord& told) {
-  ReadRecord(desk, record, [&desk, record, told](const Result<Recorded>& now) {
+void ReadOrAbortRecord(TransactionContext& context, const txn::RecordName& record, const ToldRecord& told) {
+  ReadRecord(context, record, [&context, record, told](const Result<Recorded>& now) {
     if (!now.ok() || now->entry.outcome != txn::Outcome::kOpen ||
-        desk.limits.RemainingMs(now->entry, desk.now_ns() / kMs) > 0)
+        context.limits.RemainingMs(now->entry, context.now_ns() / kMs) > 0)
       return told(now);
     const txn::Decide abort(now->identity, {.id = record.id,
                                             .attempt = record.attempt,
                                             .wanted = txn::Outcome::kAbort,
                                             .why = "its limit has passed",
-                                            .now_ms = desk.wall_ms()});
-    desk.Propose(coord::kSystemGroup, desk.AsServer(), {{}, RequestOf(abort.next())},
-                 [&desk, record, told](const Result<std::string>&) { ReadRecord(desk, record, told); });
+                                            .now_ms = context.wall_ms()});
+    context.Propose(coord::kSystemGroup, context.AsServer(), {{}, RequestOf(abort.next())},
+                 [&context, record, told](const Result<std::string>&) { ReadRecord(context, record, told); });
   });
 }
 
@@ -111,15 +111,15 @@ txn::RecordName RecordOf(const Terms& terms) {
 
 void PrepareUnder(const txn::RecordName& record, const OrderPtr& order) {
   if (const Status sound = CheckUnderRecord(*order); !sound.ok()) return order->Fail(sound);
-  ReadRecord(order->desk, record, [record, order](const Result<Recorded>& now) {
+  ReadRecord(order->context, record, [record, order](const Result<Recorded>& now) {
     if (!now.ok()) return order->Retry(now.status(), [record, order] { PrepareUnder(record, order); });
     if (now->entry.outcome != txn::Outcome::kOpen) {
       return order->Fail(Status::FailedPrecondition(
           "quorate: transaction " + record.id + " is not open: " + std::string(txn::OutcomeName(now->entry.outcome))));
     }
-    order->desk.limits.RemainingMs(now->entry, order->desk.now_ns() / kMs);  // starts the timer
+    order->context.limits.RemainingMs(now->entry, order->context.now_ns() / kMs);  // starts the timer
     Terms& terms = order->terms;
-    terms.attempt = order->desk.NewAttempt();
+    terms.attempt = order->context.NewAttempt();
     terms.way = Way::kRecord;
     terms.id = IdOf(record);
     terms.made_ms = std::max<std::uint64_t>(now->entry.begun_ms, 1);
@@ -128,11 +128,11 @@ void PrepareUnder(const txn::RecordName& record, const OrderPtr& order) {
   });
 }
 
-void FinishUnder(Desk& desk, Outbox& outbox, const txn::RecordName& record, std::vector<GroupId> groups,
+void FinishUnder(TransactionContext& context, Outbox& outbox, const txn::RecordName& record, std::vector<GroupId> groups,
                  std::function<void(Result<txn::Outcome>)> done) {
   ReadOrAbortRecord(
-      desk, record,
-      [&desk, &outbox, record, groups = std::move(groups), done = std::move(done)](const Result<Recorded>& now) {
+      context, record,
+      [&context, &outbox, record, groups = std::move(groups), done = std::move(done)](const Result<Recorded>& now) {
         if (!now.ok()) return done(now.status());
         const txn::Outcome outcome = now->entry.outcome;
         const bool decided = outcome == txn::Outcome::kCommit || outcome == txn::Outcome::kAbort;
@@ -145,7 +145,7 @@ void FinishUnder(Desk& desk, Outbox& outbox, const txn::RecordName& record, std:
             finished(IsDeleted(settled.status()) ? Status() : settled.status());
           });
         };
-        desk.ForEach(groups.size(), finish,
+        context.ForEach(groups.size(), finish,
                      [done, outcome](const Status& all) { all.ok() ? done(outcome) : done(all); });
       });
 }

@@ -17,7 +17,7 @@ coord::TxnRequest RequestOf(const txn::StoreTransaction& asked);  // its guards 
 txn::RecordName RecordOf(const Terms& terms);
 void PrepareUnder(const txn::RecordName& record, const OrderPtr& order);
 // One that is open past its limit is aborted first. One that the ledger does not know is left to a person.
-void FinishUnder(Desk& desk, Outbox& outbox, const txn::RecordName& record, std::vector<GroupId> groups,
+void FinishUnder(TransactionContext& context, Outbox& outbox, const txn::RecordName& record, std::vector<GroupId> groups,
                  std::function<void(Result<txn::Outcome>)> done);
 
 }  // namespace quorate::fleet::across

@@ -42,7 +42,7 @@ bool NeedsResolver(host::GroupHost& host, const env::Clock& clock) {
          (oldest_ms != 0 && host.backend().Leads() && oldest_ms + txn::kOutcomeKeptMs + kForgetEveryMs < now_ms);
 }
 
-Resolver::Resolver(Desk& desk, Outbox& outbox, ReplicaSet& replicas) : desk_(desk), outbox_(outbox), replicas_(replicas) {
+Resolver::Resolver(TransactionContext& context, Outbox& outbox, ReplicaSet& replicas) : context_(context), outbox_(outbox), replicas_(replicas) {
   replicas_.Observe(this);
   for (const auto& [group, replica] : replicas_.all()) Watch(group, replica->host());
 }
@@ -52,14 +52,14 @@ void Resolver::Watch(GroupId group, host::GroupHost& host) {
 }
 
 host::GroupHost* Resolver::HostOf(GroupId group) const {
-  if (group == coord::kSystemGroup) return &desk_.site.first_group;
+  if (group == coord::kSystemGroup) return &context_.space_context.first_group;
   const Replica* replica = replicas_.Find(group);
   return replica == nullptr || replica->strand().offloaded() ? nullptr : &replica->host();
 }
 
 void Resolver::Tick() {
-  Watch(coord::kSystemGroup, desk_.site.first_group);
-  desk_.counts.held = desk_.counts.oldest_held_ms = 0;
+  Watch(coord::kSystemGroup, context_.space_context.first_group);
+  context_.counts.held = context_.counts.oldest_held_ms = 0;
   std::erase_if(watched_, [this](const auto& one) {
     host::GroupHost* host = HostOf(one.first);
     return host == nullptr || !HasTransactions(*host);
@@ -77,8 +77,8 @@ void Resolver::Tick() {
 }
 
 void Resolver::Sweep(GroupId group, const Participant& participant, const Past& past) {
-  const std::uint64_t now_ms = desk_.wall_ms();
-  TransactionCounts& counts = desk_.counts;
+  const std::uint64_t now_ms = context_.wall_ms();
+  TransactionCounts& counts = context_.counts;
   for (const auto& [attempt, intent] : participant.intents().all()) {
     if (intent.standing.stage == Stage::kPrepared) {
       ++counts.held;
@@ -93,15 +93,15 @@ bool Resolver::IsDue(const Intent& intent, const Past& past) const {
   if (intent.index > past[kOrphanedTicks]) return false;
   if (intent.standing.stage != Stage::kPrepared) return intent.index <= past[kLeftOverTicks];
   if (intent.terms.way == Way::kRecord) return true;
-  const Site& site = desk_.site;
+  const SpaceContext& space_context = context_.space_context;
   const AttemptId& attempt = intent.terms.attempt;
-  if (!site.Hears(attempt.node)) {
+  if (!space_context.Hears(attempt.node)) {
     // The textbook's participants wait for their coordinator.
     return intent.terms.way != Way::kClassic ||
-           std::ranges::count(site.first_group.machine().removed_members(), attempt.node) != 0;
+           std::ranges::count(space_context.first_group.machine().removed_members(), attempt.node) != 0;
   }
-  const Router::Peer* peer = site.router.Find(attempt.node);
-  const Incarnation now = peer == nullptr ? site.node.log.incarnation() : peer->incarnation;
+  const Router::Peer* peer = space_context.router.Find(attempt.node);
+  const Incarnation now = peer == nullptr ? space_context.node.log.incarnation() : peer->incarnation;
   return now != attempt.incarnation || intent.index <= past[kStuckTicks];
 }
 
@@ -111,10 +111,10 @@ void Resolver::Resolve(GroupId group, const Intent& intent) {
   if (resolving_.size() >= kResolvingMax || !resolving_.insert(terms.attempt).second) return;
   const auto over = [this, attempt = terms.attempt, held = intent.standing.stage == Stage::kPrepared](bool ended) {
     resolving_.erase(attempt);
-    if (ended && held) ++desk_.counts.resolved;
+    if (ended && held) ++context_.counts.resolved;
   };
   if (terms.way != Way::kRecord) return std::make_shared<Resolving>(outbox_, terms, over)->GoOn();
-  FinishUnder(desk_, outbox_, RecordOf(terms), terms.groups, [over](const Result<txn::Outcome>& outcome) {
+  FinishUnder(context_, outbox_, RecordOf(terms), terms.groups, [over](const Result<txn::Outcome>& outcome) {
     over(outcome.ok() && (*outcome == txn::Outcome::kCommit || *outcome == txn::Outcome::kAbort));
   });
 }
@@ -122,10 +122,10 @@ void Resolver::Resolve(GroupId group, const Intent& intent) {
 void Resolver::ForgetOutcomes(GroupId group, std::uint64_t late_ms) {
   host::GroupHost* host = HostOf(group);
   const std::uint64_t oldest_ms = host == nullptr ? 0 : host->machine().participant().outcomes().oldest_ms();
-  const std::uint64_t now_ms = desk_.wall_ms();
+  const std::uint64_t now_ms = context_.wall_ms();
   if (oldest_ms == 0 || oldest_ms + txn::kOutcomeKeptMs + late_ms >= now_ms || !forgetting_.insert(group).second)
     return;
-  desk_.Propose(group, desk_.AsServer(), {{}, coord::ForgetOutcomes{now_ms - txn::kOutcomeKeptMs}},
+  context_.Propose(group, context_.AsServer(), {{}, coord::ForgetOutcomes{now_ms - txn::kOutcomeKeptMs}},
                 [this, group](const Result<std::string>& reply) {
                   forgetting_.erase(group);
                   if (reply.ok()) ForgetOutcomes(group, kForgetEveryMs / 10);

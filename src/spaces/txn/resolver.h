@@ -20,7 +20,7 @@ class Resolver final : private ReplicaSetObserver {
  public:
   static constexpr std::uint64_t kTickNs = 250 * kMs;
 
-  Resolver(Desk& desk, Outbox& outbox, ReplicaSet& replicas);
+  Resolver(TransactionContext& context, Outbox& outbox, ReplicaSet& replicas);
   ~Resolver() override { replicas_.StopObserving(this); }
   Resolver(const Resolver&) = delete;
   Resolver& operator=(const Resolver&) = delete;
@@ -40,7 +40,7 @@ class Resolver final : private ReplicaSetObserver {
   void Resolve(GroupId group, const Intent& intent);
   void ForgetOutcomes(GroupId group, std::uint64_t late_ms);
 
-  Desk& desk_;
+  TransactionContext& context_;
   Outbox& outbox_;
   ReplicaSet& replicas_;
   std::map<GroupId, Past> watched_;

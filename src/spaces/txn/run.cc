@@ -22,8 +22,8 @@ class Asking final : public Proceeding {
                                           order->first_place)),
         order_(order),
         votes_(order->shares.size()) {
-    terms_.attempt = order->desk.NewAttempt();
-    order->desk.undecided.insert(terms_.attempt);
+    terms_.attempt = order->context.NewAttempt();
+    order->context.undecided.insert(terms_.attempt);
   }
 
  private:
@@ -58,7 +58,7 @@ class Asking final : public Proceeding {
 
   void OnOutcome(Stage outcome) override {
     Order& order = *order_;
-    order.desk.undecided.erase(terms_.attempt);
+    order.context.undecided.erase(terms_.attempt);
     if (repeats_ == votes_.size()) return order.Answer(votes_);
     if (yeses_ == votes_.size() && (IsCommitted(outcome) || BranchIsRefused())) {
       awaits_revisions_ = IsCommitted(outcome) && order.revisions && order.writes;
@@ -96,12 +96,12 @@ class Asking final : public Proceeding {
 };
 
 void Try(const OrderPtr& order) {
-  Desk& desk = order->desk;
+  TransactionContext& context = order->context;
   for (const GroupId group : order->terms.groups) {
-    if (!desk.silent.contains(group)) continue;
-    return desk.Barrier(group, order->deadline_ns, [order, group](const Status& passed) {
-      if (!passed.ok()) return order->Retry(InSpace(passed, order->desk.NameOf(group)), [order] { Try(order); });
-      order->desk.silent.erase(group);
+    if (!context.silent.contains(group)) continue;
+    return context.Barrier(group, order->deadline_ns, [order, group](const Status& passed) {
+      if (!passed.ok()) return order->Retry(InSpace(passed, order->context.NameOf(group)), [order] { Try(order); });
+      order->context.silent.erase(group);
       Try(order);
     });
   }
@@ -110,7 +110,7 @@ void Try(const OrderPtr& order) {
 }
 
 void TryAlone(const OrderPtr& order) {
-  order->terms.attempt = order->desk.NewAttempt();
+  order->terms.attempt = order->context.NewAttempt();
   order->Prepare(0, order->terms, [order](const Result<Vote>& vote) {
     if (vote.ok()) return order->Answer({*vote});
     order->in_doubt = order->in_doubt || (order->writes && coord::MayHaveHappened(vote.status()));
@@ -148,7 +148,7 @@ void ReadRound(const std::shared_ptr<Reading>& reading) {
   reading->changed = false;
   for (std::size_t place = 0; place < order.shares.size(); ++place) {
     coord::PartQuery query{Encode(Question{order.shares[place].encoded, reading->votes[place].revision})};
-    order.desk.ReadLatest(order.terms.groups[place], order.ContextFor(place), std::move(query),
+    order.context.ReadLatest(order.terms.groups[place], order.ContextFor(place), std::move(query),
                           [reading, place](const Result<coord::Answer>& answer) {
                             Result<Vote> vote = MessageIn<Vote>(BytesOf(answer));
                             if (!vote.ok()) {
@@ -176,11 +176,11 @@ Status CheckAge(const std::string& id, std::uint64_t now_ms) {
 }  // namespace
 
 void Run(const OrderPtr& order) {
-  Desk& desk = order->desk;
+  TransactionContext& context = order->context;
   Terms& terms = order->terms;
   const bool named = !order->id.empty();
-  if (!named) order->id = txn::MakeTransactionId(desk.wall_ms(), desk.site.random.Next());
-  if (const Status young = CheckAge(order->id, desk.wall_ms()); !young.ok()) return order->Fail(young);
+  if (!named) order->id = txn::MakeTransactionId(context.wall_ms(), context.space_context.random.Next());
+  if (const Status young = CheckAge(order->id, context.wall_ms()); !young.ok()) return order->Fail(young);
   terms.id = order->id;
   order->outbox.Flush();
   if (!order->writes)

@@ -24,12 +24,12 @@ std::uint64_t WeightOfOrder(const across::Order& order, std::uint64_t reads_byte
   return std::min(bytes, kOrdersBytesMax / 4);
 }
 
-txn::HeldPart DescribeHeld(const across::Desk& desk, GroupId group, const across::Held& held) {
+txn::HeldPart DescribeHeld(const across::TransactionContext& context, GroupId group, const across::Held& held) {
   const across::Terms& terms = held.terms;
   const txn::RecordName name = across::RecordOf(terms);
-  txn::HeldPart part{desk.NameOf(group), name.id,       name.attempt, terms.way == across::Way::kClassic,
+  txn::HeldPart part{context.NameOf(group), name.id,       name.attempt, terms.way == across::Way::kClassic,
                      terms.attempt.node, held.since_ms, {},           {}};
-  for (const GroupId other : terms.groups) part.spaces.push_back(desk.NameOf(other));
+  for (const GroupId other : terms.groups) part.spaces.push_back(context.NameOf(other));
   for (const across::Hold& hold : held.keys) part.keys.push_back({hold.key, hold.end, hold.alone});
   return part;
 }
@@ -39,13 +39,13 @@ txn::HeldPart DescribeHeld(const across::Desk& desk, GroupId group, const across
 struct Transactions::Parts {
   using Shares = std::map<std::vector<GroupId>, remote::Share>;
 
-  Parts(SpaceManager& manager, coord::Spaces& spaces) : desk(manager.site(), spaces), resolver(desk, outbox, manager.replicas()) {}
+  Parts(SpaceManager& manager, coord::Spaces& spaces) : context(manager.context(), spaces), resolver(context, outbox, manager.replicas()) {}
 
   void TickLater() {
-    desk.After(across::Resolver::kTickNs, [this] {
+    context.After(across::Resolver::kTickNs, [this] {
       resolver.Tick();
       outbox.Tick();
-      desk.LetGoOfUnused();
+      context.LetGoOfUnused();
       TickLater();
     });
   }
@@ -53,10 +53,10 @@ struct Transactions::Parts {
   // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
   across::OrderPtr Take(txn::Transaction transaction, Answered done) {
     const std::uint64_t reads_bytes = transaction.reads_bytes;
-    across::OrderPtr order = across::Order::Take(desk, outbox, std::move(transaction), std::move(done));
+    across::OrderPtr order = across::Order::Take(context, outbox, std::move(transaction), std::move(done));
     if (order == nullptr) return nullptr;
     const std::uint64_t bytes = WeightOfOrder(*order, reads_bytes);
-    const auto share = shares.try_emplace(order->terms.groups, room).first;
+    const auto share = shares.try_emplace(order->terms.groups, quota_pool).first;
     if (!share->second.Has(bytes)) {
       Give(share, 0);
       order->Fail(coord::errors::TooManyRequests());
@@ -75,10 +75,10 @@ struct Transactions::Parts {
     if (share->second.own() == 0) shares.erase(share);
   }
 
-  across::Desk desk;
-  across::Outbox outbox{desk};
+  across::TransactionContext context;
+  across::Outbox outbox{context};
   across::Resolver resolver;
-  remote::Pool room{kOrdersBytesMax};  // of the orders without an answer
+  remote::Pool quota_pool{kOrdersBytesMax};  // of the orders without an answer
   Shares shares;
 };
 
@@ -89,7 +89,7 @@ Transactions::Transactions(SpaceManager& manager, coord::Spaces& spaces) : parts
 Transactions::~Transactions() = default;
 
 void Transactions::Precheck(const txn::Transaction& transaction, std::function<void(Status)> done) {
-  across::PrecheckParts(parts_->desk, transaction, std::move(done));
+  across::PrecheckParts(parts_->context, transaction, std::move(done));
 }
 
 void Transactions::Run(txn::Transaction transaction, Answered done) {
@@ -103,45 +103,45 @@ void Transactions::Prepare(const txn::RecordName& record, txn::Transaction trans
 
 void Transactions::Finish(const txn::RecordName& record, std::vector<GroupId> groups,
                           std::function<void(Result<txn::Outcome>)> done) {
-  across::FinishUnder(parts_->desk, parts_->outbox, record, std::move(groups), std::move(done));
+  across::FinishUnder(parts_->context, parts_->outbox, record, std::move(groups), std::move(done));
 }
 
 void Transactions::List(std::optional<GroupId> only, std::function<void(txn::HeldParts)> done) {
-  across::Desk& desk = parts_->desk;
+  across::TransactionContext& context = parts_->context;
   std::vector<GroupId> groups{only.value_or(coord::kSystemGroup)};
-  for (const auto& [group, space] : desk.site.table().all()) {
+  for (const auto& [group, space] : context.space_context.table().all()) {
     if (!only && (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kClosing))
       groups.push_back(group);
   }
   const auto all = std::make_shared<txn::HeldParts>();
-  const auto ask = [&desk, groups, all](std::size_t i, const Done& next) {
-    desk.ReadLocally(groups[i], desk.AsServer(), coord::PartQuery{across::Encode(across::Question())},
-                     [&desk, group = groups[i], all, next](const Result<coord::Answer>& answer) {
+  const auto ask = [&context, groups, all](std::size_t i, const Done& next) {
+    context.ReadLocally(groups[i], context.AsServer(), coord::PartQuery{across::Encode(across::Question())},
+                     [&context, group = groups[i], all, next](const Result<coord::Answer>& answer) {
                        const auto held = across::MessageIn<std::vector<across::Held>>(across::BytesOf(answer));
                        if (held.ok()) {
-                         for (const across::Held& one : *held) all->parts.push_back(DescribeHeld(desk, group, one));
+                         for (const across::Held& one : *held) all->parts.push_back(DescribeHeld(context, group, one));
                        } else if (!across::IsDeleted(held.status())) {
-                         all->unheard.push_back(desk.NameOf(group));
+                         all->unheard.push_back(context.NameOf(group));
                        }
                        next({});
                      });
   };
-  desk.ForEach(groups.size(), ask, [all, done = std::move(done)](const Status&) {
+  context.ForEach(groups.size(), ask, [all, done = std::move(done)](const Status&) {
     std::ranges::stable_sort(all->parts, {}, &txn::HeldPart::since_ms);
     done(std::move(*all));
   });
 }
 
 const TransactionCounts& Transactions::counts() const {
-  return parts_->desk.counts;
+  return parts_->context.counts;
 }
 
 void Transactions::CloseGate(std::vector<GroupId> groups, GateLimits limits, std::function<void(Result<Gate>)> done) {
-  across::CloseGate(parts_->desk, std::move(groups), limits, std::move(done));
+  across::CloseGate(parts_->context, std::move(groups), limits, std::move(done));
 }
 
 void Transactions::OpenGate(const Gate& gate, std::function<void(Status)> done) {
-  across::OpenGate(parts_->desk, gate, std::move(done));
+  across::OpenGate(parts_->context, gate, std::move(done));
 }
 
 }  // namespace quorate::fleet

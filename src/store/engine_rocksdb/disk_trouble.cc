@@ -22,7 +22,7 @@ std::string Seconds(std::uint64_t ns) {
 Status DiskTrouble::OnWritten(const Status& status, std::uint64_t now_ns) {
   if (status.ok()) {
     if (std::exchange(writes_, std::nullopt)) LogInfo("the disk works again under the keyspace");
-    out_of_room_ = false;
+    disk_full_ = false;
     return {};
   }
   if (status.code() == StatusCode::kAborted) return Status::Unavailable(status.message() + kWhatToDo);
@@ -30,10 +30,10 @@ Status DiskTrouble::OnWritten(const Status& status, std::uint64_t now_ns) {
     writes_ = {now_ns, now_ns};
     LogError("the disk fails under the keyspace, and is tried again until it works: " + status.message());
   }
-  const bool was_full = out_of_room_.exchange(status.code() == StatusCode::kResourceExhausted);
-  if (out_of_room_ || was_full) writes_->first_ns = now_ns;
+  const bool was_full = disk_full_.exchange(status.code() == StatusCode::kResourceExhausted);
+  if (disk_full_ || was_full) writes_->first_ns = now_ns;
   writes_->last_ns = now_ns;
-  if (out_of_room_ || !Lasts(*writes_)) return {};
+  if (disk_full_ || !Lasts(*writes_)) return {};
   return Status::Unavailable("the disk failed under the keyspace for " + Seconds(patience_ns_) + ": " +
                              status.message() + kWhatToDo);
 }

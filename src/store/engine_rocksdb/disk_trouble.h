@@ -22,7 +22,7 @@ class DiskTrouble {
   // What to stop with, or ok. Damage is not for here.
   Status OnWritten(const Status& status, std::uint64_t now_ns);
   Status OnRead(const Status& status, std::uint64_t now_ns);
-  bool out_of_room() const { return out_of_room_; }  // from any thread
+  bool disk_full() const { return disk_full_; }  // from any thread
 
  private:
   struct Failing {
@@ -37,7 +37,7 @@ class DiskTrouble {
   std::optional<Failing> writes_;
   // By what was said, which names the place: other reads may go well. Of the last minute, or so.
   std::map<std::string, Failing> reads_;
-  std::atomic<bool> out_of_room_ = false;
+  std::atomic<bool> disk_full_ = false;
 };
 
 }  // namespace quorate::store

@@ -136,7 +136,7 @@ class RocksStoreImpl final : public RocksStore {
   Result<std::unique_ptr<Engine>> OpenOn(env::Executor& executor, GroupId group, LogIndex log_begins) override;
   void Drop(GroupId group, Done done) override { Write({WriterJob::Kind::kDrop, group}, std::move(done)); }
   std::vector<GroupId> groups() const override { return writer_.groups(); }
-  bool out_of_room() const override { return trouble_.out_of_room(); }
+  bool out_of_room() const override { return trouble_.disk_full(); }
   EngineStats stats() const override {
     EngineStats stats = writer_.stats();
     stats.read_bytes = read_bytes_;

@@ -43,15 +43,15 @@ std::optional<Picture> PictureOf(const std::vector<Reply>& replies) {
 }
 
 std::vector<Remedy> TlsRemedies(const Reply& reply) {
-  const Remedy around{"A member's admin port answers without TLS; on its machine", "quorate doctor --config FILE"};
+  const Remedy use_admin_port{"A member's admin port answers without TLS; on its machine", "quorate doctor --config FILE"};
   if (reply.why.find(" ended on ") != std::string::npos) {
     return {{"Put renewed files in the place of that member's --cert-file and --key-file; no restart is needed"},
-            around};
+            use_admin_port};
   }
   return {{"Name the CA, and a valid certificate if members ask for one (docs/troubleshoot.md)",
            Say("quorate doctor --endpoints ", ShellWord("https" + reply.url.substr(reply.url.find(':'))),
                " --cacert FILE --cert FILE --key FILE")},
-          around};
+          use_admin_port};
 }
 
 Finding Unanswered(const Reply& reply, Severity severity) {

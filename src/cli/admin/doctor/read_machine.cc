@@ -95,7 +95,7 @@ LocalMember ReadDataDirectory(const std::string& path) {
   LocalMember local;
   local.vitals.name = "this machine's member";
   local.vitals.data_dir = path;
-  local.vitals.disk = health::RoomAt(path);
+  local.vitals.disk = health::DiskSpaceAt(path);
   local.runs = IsHeld(path + "/lock");
   local.foreign_file = ForeignFileIn(path);
   local.state = ReadIdentity(path, &local);

@@ -96,7 +96,7 @@ Status SetNumber(const std::string& target, std::int64_t number, Compare* compar
 }
 
 Status ReadCompare(const std::string& line, Compare* compare) {
-  constexpr std::array<std::pair<std::string_view, Compare::CompareResult>, 4> kSigns{
+  constexpr std::array<std::pair<std::string_view, Compare::CompareResult>, 4> kOperators{
       {{"=", Compare::EQUAL}, {"!=", Compare::NOT_EQUAL}, {">", Compare::GREATER}, {"<", Compare::LESS}}};
   constexpr std::string_view kNumbers = " ver version c create m mod lease ";
   const Result<Comparison> found = Dissect(line);
@@ -112,7 +112,7 @@ Status ReadCompare(const std::string& line, Compare* compare) {
     if (!number.ok()) return WrongInput("invalid txn compare request: " + line);
     RETURN_IF_ERROR(SetNumber(found->target, *number, compare));
   }
-  for (const auto& [sign, result] : kSigns) {
+  for (const auto& [sign, result] : kOperators) {
     if (found->sign != sign) continue;
     compare->set_result(result);
     return Status::Ok();

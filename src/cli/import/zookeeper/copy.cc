@@ -63,7 +63,7 @@ bool TreeWriter::Put(const coord::ImportedZnode& node) {
   }
   held_[node.path] = wanted;
   v1::ImportZnodesRequest::Znode wire = WireOf(node);
-  MakeRoom(wire.ByteSizeLong());
+  ReserveInBatch(wire.ByteSizeLong());
   *step_.add_put() = std::move(wire);
   return true;
 }
@@ -73,7 +73,7 @@ void TreeWriter::Erase(const std::string& path) {
   if (coord::IsBuiltIn(path) || held_.erase(path) == 0) return;
   const auto [first, last] = Below(held_, path);
   held_.erase(first, last);
-  MakeRoom(path.size());
+  ReserveInBatch(path.size());
   step_.add_erase(path);
 }
 
@@ -85,7 +85,7 @@ std::vector<std::string> TreeWriter::ChildrenOf(std::string_view path) const {
   return children;
 }
 
-void TreeWriter::MakeRoom(std::size_t bytes) {
+void TreeWriter::ReserveInBatch(std::size_t bytes) {
   if (step_bytes_ + bytes > kStepBytes) status_ = Flush();
   step_bytes_ += bytes;
   ++changes_;

@@ -43,7 +43,7 @@ class TreeWriter {
     bool ephemeral = false;
   };
 
-  void MakeRoom(std::size_t bytes);
+  void ReserveInBatch(std::size_t bytes);
   Status Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* answer);
   Status Insist(const std::function<Status()>& call) const;
   Status End(const Image& image, Revision zxid);

@@ -237,7 +237,7 @@ Status ListOwn(Call& call, const Record& specimen) {
     }
     return Status();
   };
-  return call.RenderJson(std::move(render), filter->lane());
+  return call.RenderJson(std::move(render), filter->queue());
 }
 
 Status GetOwnService(Call& call) {
@@ -308,7 +308,7 @@ Status SayHealth(Call& call, std::vector<Instance> instances, Verdict worst, boo
       ShowHealth(out, *one, each.Of(*one));
     return Status();
   };
-  return call.RenderJson(std::move(render), Lane::kPlain, [code = worst.code](Call& same, Output& out) {
+  return call.RenderJson(std::move(render), RenderQueue::kPlain, [code = worst.code](Call& same, Output& out) {
     return same.Send(code, kJsonType, out.Take());
   });
 }

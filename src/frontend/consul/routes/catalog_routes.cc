@@ -146,7 +146,7 @@ Status AnswerList(Call& call, const Texts& topics, Shower show, const std::funct
     }
     return Status();
   };
-  return call.RenderJson(std::move(render), filter->lane());
+  return call.RenderJson(std::move(render), filter->queue());
 }
 
 Status ListNodes(Call& call) {
@@ -228,7 +228,7 @@ Status ListServiceNames(Call& call) {
     for (const auto& [name, tags] : tags_by_name) out.Key(name).List({}, Texts(tags.begin(), tags.end()));
     return Status();
   };
-  return call.RenderJson(std::move(render), filter->lane());
+  return call.RenderJson(std::move(render), filter->queue());
 }
 
 Status ShowNodeWithServices(Call& call, bool as_list) {
@@ -257,7 +257,7 @@ Status ShowNodeWithServices(Call& call, bool as_list) {
     }
     return Status();
   };
-  return call.RenderJson(std::move(render), filter->lane());
+  return call.RenderJson(std::move(render), filter->queue());
 }
 
 Status ListDatacenters(Call& call) {

@@ -105,7 +105,7 @@ Status ListEvents(Call& call) {
     same.Header("X-Consul-Index", std::to_string(*index));
     return Call::SendJson(same, out);
   };
-  return call.RenderJson(std::move(render), Lane::kPatterns, std::move(answer));
+  return call.RenderJson(std::move(render), RenderQueue::kPatterns, std::move(answer));
 }
 
 }  // namespace

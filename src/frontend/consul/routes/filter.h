@@ -24,7 +24,7 @@ class Filter {
   static Result<Filter> Of(std::string_view text, const Item& specimen, Shower show) {
     return text.empty() ? Filter() : Parse(text, Shown(specimen, show));
   }
-  Lane lane() const { return patterns_ == Patterns::kNone ? Lane::kPlain : Lane::kPatterns; }
+  RenderQueue queue() const { return patterns_ == Patterns::kNone ? RenderQueue::kPlain : RenderQueue::kPatterns; }
 
   // The following methods are for a Renderer (long_reads.h), and report their work to `out`. Once `out` is full, their
   // results mean nothing.

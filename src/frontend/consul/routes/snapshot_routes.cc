@@ -45,7 +45,7 @@ Status SendExport(Call& call, std::uint64_t most, const char* type, std::functio
     same.IndexHeaders(index);
     return same.Send(200, type, std::move(*body));
   };
-  return call.Render(std::move(render), Lane::kPlain, std::move(answer));
+  return call.Render(std::move(render), RenderQueue::kPlain, std::move(answer));
 }
 
 Result<Operations> ImportsIn(std::string bytes) {

@@ -128,7 +128,7 @@ Status AnswerTxn(Call& call, Outcome outcome, bool writes) {
     if (!writes) ShowQueryMeta(out, known_leader, "");
     return Status();
   };
-  return call.RenderJson(std::move(render), Lane::kPlain,
+  return call.RenderJson(std::move(render), RenderQueue::kPlain,
                          [status](Call& same, Output& out) { return same.Send(status, kJsonType, out.Take()); });
 }
 
@@ -144,7 +144,7 @@ std::uint64_t BytesRead(const Store& store, const Operations& operations) {
     }
     for (const Entry& entry : store.All<Entry>(asked->key)) {
       if (bytes > kResultBytesMax || (verb != Verb::kGetTree && entry.key != asked->key)) break;
-      bytes += entry.key.size() + entry.value.size() + kBytesAroundResult;
+      bytes += entry.key.size() + entry.value.size() + kResultOverheadBytes;
     }
   }
   return std::min(bytes, kResultBytesMax);

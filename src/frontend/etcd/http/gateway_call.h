@@ -52,7 +52,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   std::optional<std::string> metadata(std::string_view lower_case_name) const override;
   std::uint64_t deadline_ns() const override { return deadline_ns_; }
   std::string peer() const override { return exchange_.peer(); }
-  const net::Entrance* entrance() const override { return exchange_.entrance(); }
+  const net::ConnectionOrigin* entrance() const override { return exchange_.entrance(); }
 
  private:
   Status SetDeadline();

@@ -36,7 +36,7 @@ coord::SizeQuery SizeOf(coord::TxnQuery&& query) {
 
 // Runs `start` when the client has taken enough of former answers; from then on `bytes` count as its own.
 template <class Start>
-void WithRoomFor(std::uint64_t bytes, const Reply& reply, Start start) {
+void WithCapacityFor(std::uint64_t bytes, const Reply& reply, Start start) {
   if (bytes == 0) return start();
   const AnswerSize size = bytes > net::kLargeAnswerBytes ? AnswerSize::kLarge : AnswerSize::kSmall;
   reply.WhenRoom(size, [reply, bytes, start = std::move(start)]() mutable {
@@ -46,9 +46,9 @@ void WithRoomFor(std::uint64_t bytes, const Reply& reply, Start start) {
 }
 
 template <class Answer>
-void ProposeWithRoom(coord::Backend& backend, coord::CommandBody&& body, std::uint64_t bytes, const Reply& reply,
+void ProposeWithCapacity(coord::Backend& backend, coord::CommandBody&& body, std::uint64_t bytes, const Reply& reply,
                      const Answer& answer) {
-  WithRoomFor(bytes, reply, [&backend, body = std::move(body), reply, answer]() mutable {
+  WithCapacityFor(bytes, reply, [&backend, body = std::move(body), reply, answer]() mutable {
     ProposeThen(backend, std::move(body), reply, answer);
   });
 }
@@ -76,7 +76,7 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
     return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto told) {
       if (!reply.live()) return;
       if (auto* large = std::get_if<edge::NotSmall<coord::CommandBody>>(&told)) {
-        return ProposeWithRoom(wiring_.backend, std::move(large->request), large->bytes, reply, answer);
+        return ProposeWithCapacity(wiring_.backend, std::move(large->request), large->bytes, reply, answer);
       }
       const auto& outcome = std::get<Result<coord::CommandOutcome>>(told);
       if (!outcome.ok()) return reply.Fail(outcome.status());
@@ -86,7 +86,7 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
   auto kept = std::make_shared<coord::CommandBody>(std::move(body));
   ReadThen<std::uint64_t>(wiring_.backend, coord::SizeQuery{kept}, reply,
                           [this, reply, kept, answer = std::move(answer)](std::uint64_t bytes, Revision) {
-                            ProposeWithRoom(wiring_.backend, std::move(*kept), bytes, reply, answer);
+                            ProposeWithCapacity(wiring_.backend, std::move(*kept), bytes, reply, answer);
                           });
 }
 
@@ -110,7 +110,7 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
         reply.context(), serializable, std::move(reading->query), [this, reading](auto&& told) {
           auto* large = std::get_if<edge::NotSmall<coord::Query>>(&told);
           if (large == nullptr) return reading->Done(std::get<Result<coord::Answer>>(told));
-          WithRoomFor(large->bytes, reading->reply, [this, reading, again = std::move(large->request)] {
+          WithCapacityFor(large->bytes, reading->reply, [this, reading, again = std::move(large->request)] {
             wiring_.backend.Read(reading->reply.context(), again, [reading](const auto& read) { reading->Done(read); });
           });
         });

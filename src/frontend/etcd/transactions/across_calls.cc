@@ -12,7 +12,7 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-constexpr char kWantsRoom = 0;  // no message of protobuf begins so
+constexpr char kCapacityRequestTag = 0;  // no message of protobuf begins so
 
 // `asked` lacks its last field.
 void AskNode(coord::Backend& node, const char* method, std::string asked, std::uint64_t reserved, const Reply& reply) {
@@ -24,7 +24,7 @@ void AskNode(coord::Backend& node, const char* method, std::string asked, std::u
     out.Put64(reserved);
     ReadThen<std::string>(node, coord::NodeCall{method, std::move(out).Take()}, reply,
                           [&node, method, asked = std::move(asked), reply](std::string answer, Revision) {
-                            if (!answer.starts_with(kWantsRoom)) return reply.SendEncoded(std::move(answer));
+                            if (!answer.starts_with(kCapacityRequestTag)) return reply.SendEncoded(std::move(answer));
                             AskNode(node, method, asked, Reader(std::string_view(answer).substr(1)).Get64(), reply);
                           });
   });
@@ -58,9 +58,9 @@ AcrossCall ReadAcrossCall(std::string_view node_call) {
   return {in.GetId<GroupId>(), in.GetBool(), in.GetBytes(), in.GetBytes(), in.Get64()};
 }
 
-std::string WantRoom(std::uint64_t bytes) {
+std::string EncodeCapacityRequest(std::uint64_t bytes) {
   Writer out;
-  out.Put8(kWantsRoom);
+  out.Put8(kCapacityRequestTag);
   out.Put64(bytes);
   return std::move(out).Take();
 }

@@ -22,7 +22,7 @@ struct AcrossCall {
 };
 AcrossCall ReadAcrossCall(std::string_view node_call);
 // In the place of an answer that would be large. It is asked again when its client has taken enough of former ones.
-std::string WantRoom(std::uint64_t bytes);
+std::string EncodeCapacityRequest(std::uint64_t bytes);
 
 // Anybody may ask: each part is judged by its space, with its own token.
 std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&);

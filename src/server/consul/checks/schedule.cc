@@ -52,7 +52,7 @@ struct Schedule::Entry : std::enable_shared_from_this<Entry> {
 
 Schedule::Schedule(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,
                    std::size_t probes_max, Tell tell)
-    : executor_(executor), prober_(reactor, executor, std::move(networks)), tell_(std::move(tell)), room_(probes_max) {}
+    : executor_(executor), prober_(reactor, executor, std::move(networks)), tell_(std::move(tell)), free_slots_(probes_max) {}
 
 Schedule::~Schedule() = default;
 
@@ -60,7 +60,7 @@ void Schedule::Run(const Checks& checks) {
   std::erase_if(entries_, [&](const auto& entry) {
     const auto wanted = checks.find(entry.first);
     const bool goes = wanted == checks.end() || !entry.second->Is(*wanted->second);
-    if (goes && entry.second->probe != nullptr) ++room_;
+    if (goes && entry.second->probe != nullptr) ++free_slots_;
     return goes;
   });
   // One that is new is probed at once, a dead member's thousands over their intervals.
@@ -87,10 +87,10 @@ void Schedule::Await(Entry& entry, std::uint64_t delay_ns) {
 }
 
 void Schedule::StartDue() {
-  for (; room_ > 0 && !due_.empty(); due_.pop_front()) {
+  for (; free_slots_ > 0 && !due_.empty(); due_.pop_front()) {
     Entry* const entry = due_.front().lock().get();
     if (entry == nullptr) continue;
-    --room_;
+    --free_slots_;
     entry->probe =
         prober_.Start(entry->definition, [this, entry](Verdict verdict) { OnProbed(*entry, std::move(verdict)); });
   }
@@ -98,7 +98,7 @@ void Schedule::StartDue() {
 
 void Schedule::OnProbed(Entry& entry, Verdict verdict) {
   entry.probe = nullptr;
-  ++room_;
+  ++free_slots_;
   ++probes_;
   Await(entry, entry.interval_ns());
   StartDue();

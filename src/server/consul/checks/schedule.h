@@ -45,7 +45,7 @@ class Schedule {
   env::Executor& executor_;
   Prober prober_;
   const Tell tell_;
-  std::size_t room_;  // for more probes
+  std::size_t free_slots_;  // for more probes
   std::uint64_t probes_ = 0;
   std::map<std::string, std::shared_ptr<Entry>> entries_;
   std::deque<std::weak_ptr<Entry>> due_;

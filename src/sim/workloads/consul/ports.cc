@@ -32,8 +32,8 @@ struct Exchange final : net::HttpExchange {
 }  // namespace
 
 struct Ports::Port {
-  Port(frontend::consul::Options options, frontend::consul::Surroundings around)
-      : api(std::move(options), std::move(around)) {}
+  Port(frontend::consul::Options options, frontend::consul::ApiContext context)
+      : api(std::move(options), std::move(context)) {}
 
   frontend::consul::Api api;
   std::list<Exchange> open;
@@ -68,7 +68,7 @@ Ports::Port& Ports::PortOf(Member& member) {
   options.node = Numbered("member", member.id().value);
   options.session_ttl_min_ns = kSecond;
   const auto port = std::make_shared<Port>(
-      std::move(options), frontend::consul::Surroundings{member.backend(), member.machine().consul(), member.executor(),
+      std::move(options), frontend::consul::ApiContext{member.backend(), member.machine().consul(), member.executor(),
                                                          member.clock(), random_});
   ports_[member.id()] = port;
   member.Keep(port);

@@ -166,8 +166,8 @@ bool Tenants::SleepersElect() {
 
 void Tenants::CheckNothingIsLeft() {
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
-    const std::map<GroupId, Bytes> logged = member->spaces().manager().site().node.log.groups();
-    const std::vector<GroupId> stored = member->spaces().manager().site().store.groups();
+    const std::map<GroupId, Bytes> logged = member->spaces().manager().context().node.log.groups();
+    const std::vector<GroupId> stored = member->spaces().manager().context().store.groups();
     for (const auto& [group, space] : cluster_.monitor().spaces().all()) {
       const bool placed = space.listed && coord::ReplicaOnNode(member->id(), space.row.placed());
       if (placed ? logged.contains(group) : !logged.contains(group) && std::ranges::count(stored, group) == 0) continue;

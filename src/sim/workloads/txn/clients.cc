@@ -205,7 +205,7 @@ class Clients::Running {
 
   bool KeepsOutcomes() const {
     for (Member* member : Nodes()) {
-      if (member->spaces().manager().site().first_group.machine().participant().outcomes().oldest_ms() != 0) return true;
+      if (member->spaces().manager().context().first_group.machine().participant().outcomes().oldest_ms() != 0) return true;
       for (const auto& [group, replica] : member->spaces().manager().replicas().all()) {
         if (replica->HostOfAHaltedNode().machine().participant().outcomes().oldest_ms() != 0) return true;
       }

@@ -88,9 +88,9 @@ Service& Ports::ServiceOf(Member& member) {
   options.session_timeout_min_ms = 1'000;
   options.ttl_nodes = true;
   if (random_.Chance(300)) options.writing_bytes_max = random_.Between(1 << 10, 8 << 10);  // so that writes wait
-  const Service::Surroundings around{member.backend(), member.machine().znodes(), member.executor(), member.clock(),
+  const Service::Context context{member.backend(), member.machine().znodes(), member.executor(), member.clock(),
                                      random_};
-  const auto service = std::make_shared<Service>(std::move(options), frontend::zookeeper::Hooks(), around);
+  const auto service = std::make_shared<Service>(std::move(options), frontend::zookeeper::Hooks(), context);
   services_[member.id()] = service;
   member.Keep(service);
   return *service;
