@@ -230,14 +230,14 @@ inline consul::Operation ConsulOperation() {
 }
 inline CommandBody TransactionBody() {
   const across::AttemptId attempt{ReplicaId(1), Incarnation(1), *rc::gen::inRange<std::uint64_t>(1, 3)};
-  const auto way = static_cast<across::Way>(*rc::gen::inRange(1, 6));
+  const auto mode = static_cast<across::CommitMode>(*rc::gen::inRange(1, 6));
   const across::Move move{static_cast<across::Move::Verb>(*rc::gen::element(4, 4, 4, 1, 2, 3, 5, 9)),
                           static_cast<across::Stage>(*rc::gen::element(2, 2, 3, 4, 9))};
   const int which = *rc::gen::inRange(0, 8);
   if (which == 7) return SetGate{1, *rc::gen::element<std::uint64_t>(0, 3'000)};
   if (which == 6) return ForgetOutcomes{attempt.number + 1};
   if (which >= 3) return SettleParts{Encode(std::vector<across::Step>{{attempt, move}})};
-  return PreparePart{Encode(across::Terms{attempt, way, {GroupId(1)}, Key(), attempt.number, 0, which == 0}),
+  return PreparePart{Encode(across::AttemptSpec{attempt, mode, {GroupId(1)}, Key(), attempt.number, 0, which == 0}),
                      std::make_shared<const TxnRequest>(Txn(1))};
 }
 inline Envelope Sender() {

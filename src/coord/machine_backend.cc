@@ -186,7 +186,7 @@ void MachineBackend::ReadWhenFree(const RequestContext& context, Query&& query, 
   if (!who.ok()) return done(who.status());
   const std::vector<across::AttemptId> holders = machine().participant().ObstaclesOf(*who, query);
   if (holders.empty()) return ReadNow(*who, std::move(query), std::move(done));
-  WaitFor(holders, context.deadline_ns, machine().participant().HeldBy(holders.back()),
+  WaitFor(holders, context.deadline_ns, machine().participant().LockedError(holders.back()),
           [this, context, query = std::move(query), done = std::move(done)](const Status& free) mutable {
             free.ok() ? ReadNow(context.who, std::move(query), std::move(done)) : done(free);
           });

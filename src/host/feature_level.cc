@@ -31,7 +31,7 @@ FeatureLevelRaiser::FeatureLevelRaiser(const HostOptions& options, GroupBackend&
       alive_(std::make_shared<const bool>(true)) {}
 
 // Below the members' level a cluster is new, whatever was written while it waited for its last first member.
-bool FeatureLevelRaiser::KeepsWayBack() const {
+bool FeatureLevelRaiser::NeedsDowngradeWindow() const {
   const coord::Machine& machine = backend_.machine();
   const bool has_data = machine.revision() > 1 || machine.auth().enabled();
   return delay_ns_ != 0 && has_data && !restored_ && machine.feature_level() >= coord::kMembersLevel;
@@ -73,7 +73,7 @@ void FeatureLevelRaiser::Tick() {
     awaited_ = 0;
     return;
   }
-  if (KeepsWayBack() && !(HasWaitedFor(common) && linked)) return;
+  if (NeedsDowngradeWindow() && !(HasWaitedFor(common) && linked)) return;
   if (raising_ || backend_.cluster().leader != self_) return;
   raising_ = true;
   if (common > now)

@@ -35,7 +35,7 @@ class FeatureLevelRaiser {
   std::optional<std::uint64_t> RisesInNs() const;  // nothing: no rise waits
 
  private:
-  bool KeepsWayBack() const;
+  bool NeedsDowngradeWindow() const;
   bool HasWaitedFor(std::uint32_t level);
 
   const ReplicaId self_;

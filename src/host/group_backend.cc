@@ -198,9 +198,9 @@ void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   });
 }
 
-void GroupBackend::Submit(Terms terms, coord::Command&& command, Done&& done) {
-  group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), terms.deadline_ns,
-                 [this, terms, kind = command.body.index(), done = std::move(done)](replica::ProposeResult&& result) {
+void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&& done) {
+  group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), options.deadline_ns,
+                 [this, options, kind = command.body.index(), done = std::move(done)](replica::ProposeResult&& result) {
                    if (result.fate != replica::Fate::kApplied) {
                      done(FromFate(result.fate));
                      return;
@@ -212,26 +212,26 @@ void GroupBackend::Submit(Terms terms, coord::Command&& command, Done&& done) {
                    // Callers treat a command that came too late (cluster_time.h) like any lost proposal.
                    if (coord::ReasonOf(outcome->status) == coord::Reason::kLeaderLost) return done(outcome->status);
                    if (!outcome->status.ok() && std::holds_alternative<coord::PartReply>(outcome->body)) {
-                     return SubmitWhenFree(terms, *outcome, done);
+                     return SubmitWhenFree(options, *outcome, done);
                    }
-                   if (terms.adds && outcome->status.ok() && OverQuota(0))
+                   if (options.adds && outcome->status.ok() && OverQuota(0))
                      RaiseNoSpace([] {});  // several passed at once
                    outcome->index = result.index;
                    done(std::move(*outcome));
                  });
 }
 
-void GroupBackend::SubmitWhenFree(Terms terms, const coord::CommandOutcome& refused, Done done) {
+void GroupBackend::SubmitWhenFree(SubmitOptions options, const coord::CommandOutcome& refused, Done done) {
   auto turned = *coord::across::Decode<coord::across::TurnedAway>(std::get<coord::PartReply>(refused.body).bytes);
   const Bytes command(std::move(turned.command));
-  if (terms.limit_ns == 0) terms.limit_ns = waiting().LimitFor(terms.deadline_ns);
-  auto go = [this, terms, command, done = std::move(done)](const Status& free) mutable {
+  if (options.limit_ns == 0) options.limit_ns = waiting().LimitFor(options.deadline_ns);
+  auto go = [this, options, command, done = std::move(done)](const Status& free) mutable {
     if (!free.ok()) return done(free);
     coord::Command again = *coord::DecodeCommand(command);
     again.envelope.leader = {};  // who leads now stamps it
-    Submit(terms, std::move(again), std::move(done));
+    Submit(options, std::move(again), std::move(done));
   };
-  waiting().Add(terms.limit_ns, {{turned.by}, refused.status, std::move(go), command.size()});
+  waiting().Add(options.limit_ns, {{turned.by}, refused.status, std::move(go), command.size()});
 }
 
 void GroupBackend::WaitFor(const std::vector<coord::across::AttemptId>& holders, std::uint64_t deadline_ns,

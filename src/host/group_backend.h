@@ -63,7 +63,7 @@ class GroupBackend final : public coord::MachineBackend {
   }
 
  private:
-  struct Terms {  // of a command on its way
+  struct SubmitOptions {  // of a command on its way
     std::uint64_t deadline_ns = 0;
     std::uint64_t limit_ns = 0;  // until when it may wait for held keys; 0: it has not begun to
     bool adds = false;           // to what the quota counts
@@ -81,8 +81,8 @@ class GroupBackend final : public coord::MachineBackend {
   bool IsCapable(std::uint32_t level) const;
   void ProposeIfKnown(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void WhenCapable(std::uint64_t deadline_ns, coord::Command&& command, int turns, Done&& done);
-  void Submit(Terms terms, coord::Command&& command, Done&& done);
-  void SubmitWhenFree(Terms terms, const coord::CommandOutcome& refused, Done done);
+  void Submit(SubmitOptions options, coord::Command&& command, Done&& done);
+  void SubmitWhenFree(SubmitOptions options, const coord::CommandOutcome& refused, Done done);
   Waiting& waiting();
   void WhenGone(ReplicaId member, int turns, std::function<void()> done);
   bool OverQuota(std::uint64_t cost) const;

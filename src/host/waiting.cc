@@ -9,7 +9,7 @@ namespace quorate::host {
 namespace {
 
 constexpr std::uint64_t kWaitingLookNs = 20'000'000;
-constexpr std::uint64_t kBehindClaimNs = 250'000'000;  // only a command finds that a claim has lapsed
+constexpr std::uint64_t kClaimRetryNs = 250'000'000;  // only a command finds that a claim has lapsed
 
 }  // namespace
 
@@ -43,8 +43,8 @@ void Waiting::Close() {
 
 bool Waiting::MayGo(Request& request) const {
   auto& left = request.obstacles;
-  while (!left.empty() && !machine_.participant().IsInTheWay(left.back())) left.pop_back();
-  return left.empty() || (!left.back().node && clock_.MonotonicNs() >= request.since_ns + kBehindClaimNs);
+  while (!left.empty() && !machine_.participant().IsBlocking(left.back())) left.pop_back();
+  return left.empty() || (!left.back().node && clock_.MonotonicNs() >= request.since_ns + kClaimRetryNs);
 }
 
 void Waiting::Look() {
@@ -59,7 +59,7 @@ void Waiting::Look() {
       continue;
     }
     if (!over) request.why = {};
-    if (!free && request.obstacles.back().node) request.why = machine_.participant().HeldBy(request.obstacles.back());
+    if (!free && request.obstacles.back().node) request.why = machine_.participant().LockedError(request.obstacles.back());
     bytes_ -= request.bytes;
     leaving.push_back(std::move(request));
     it = by_limit_.erase(it);

@@ -12,7 +12,7 @@ class WaitingTest : public ::testing::Test, protected TestMember {
   static constexpr coord::across::AttemptId kAttempt{kSelf, Incarnation(1), 1};
 
   WaitingTest() {
-    const coord::across::Terms terms{.attempt = kAttempt, .groups = {GroupId(1), GroupId(2)}, .id = "1-abc"};
+    const coord::across::AttemptSpec terms{.attempt = kAttempt, .groups = {GroupId(1), GroupId(2)}, .id = "1-abc"};
     EXPECT_EQ(Ask(coord::PreparePart{Encode(terms),
                                      std::make_shared<coord::TxnRequest>(coord::TxnRequest{{}, {Put("k", 3)}, {}})}),
               "ok");

@@ -37,8 +37,8 @@ struct IpNetwork {
   unsigned bits = 0;
 
   // One of IPv6 holds no IPv4 address, not even ::/0.
-  bool Holds(const IpAddress& address) const { return address.v4() == first.v4() && address.Prefix(bits) == first; }
-  bool Holds(const IpNetwork& other) const { return other.bits >= bits && Holds(other.first); }
+  bool Contains(const IpAddress& address) const { return address.v4() == first.v4() && address.Prefix(bits) == first; }
+  bool Contains(const IpNetwork& other) const { return other.bits >= bits && Contains(other.first); }
 };
 
 // "10.0.0.0/8, fd00::/8, 127.0.0.1". INVALID_ARGUMENT names the part that is wrong.

@@ -18,10 +18,10 @@ class TickerTest : public ::testing::Test {
   // A clock that runs on while its thread is held up.
   struct RunawayClock final : env::Clock {
     explicit RunawayClock(const VirtualLoop& of) : loop(of) {}
-    std::uint64_t MonotonicNs() const override { return loop.MonotonicNs() + held_ns; }
+    std::uint64_t MonotonicNs() const override { return loop.MonotonicNs() + stall_ns; }
     std::int64_t WallNs() const override { return 0; }
     const VirtualLoop& loop;
-    std::uint64_t held_ns = 0;
+    std::uint64_t stall_ns = 0;
   };
 
   Ticker::Ring Noting() {
@@ -59,7 +59,7 @@ TEST_F(TickerTest, AnEventTakesWhatHasPassedAndMayShortenTheRest) {
 TEST_F(TickerTest, OfAHoldUpOneRestCounts) {
   ticker_.Start();
   ticker_.RingWithin(10);
-  clock_.held_ns = 500 * kTickNs;
+  clock_.stall_ns = 500 * kTickNs;
   EXPECT_EQ(ticker_.TakePassed(), 9u);
   loop_.RunFor(10 * kTickNs);
   ticker_.RingWithin(3);

@@ -160,13 +160,13 @@ void Backends::Resolve(const std::string& name, std::function<void(Result<GroupI
 std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {
   if (group == coord::kSystemGroup) return {std::shared_ptr<void>(), &parts_->context.space_context.first_group.backend()};
   remote::SpaceBackend& space = parts_->Open(group);
-  if (!space.strand().movable()) return space.Hold();
-  return std::make_shared<remote::KeptBackend>(space.strand(), space.Hold());
+  if (!space.strand().movable()) return space.NewReference();
+  return std::make_shared<remote::KeptBackend>(space.strand(), space.NewReference());
 }
 
-Backends::Way Backends::Reach(GroupId group) {
+Backends::Handle Backends::Reach(GroupId group) {
   remote::SpaceBackend& space = parts_->Open(group);
-  return {space.Hold(), space, space.strand().movable() ? &space.hub() : nullptr};
+  return {space.NewReference(), space, space.strand().movable() ? &space.hub() : nullptr};
 }
 
 void Backends::SetWorkers(std::vector<env::Executor*> reactors) {
@@ -194,7 +194,7 @@ void Backends::NameAddressesBy(Addresses addresses) {
 Accounts Backends::accounts() const {
   const remote::ForwardingContext& context = parts_->context;
   std::uint64_t at_desks = 0;
-  for (auto& [group, space] : parts_->spaces) at_desks += space.strand().offloaded() ? 0 : space.server().held();
+  for (auto& [group, space] : parts_->spaces) at_desks += space.strand().offloaded() ? 0 : space.server().held_count();
   return {{"bytes asked of spaces", context.asked.used},
           {"bytes proposed to spaces", context.proposed.used},
           {"watches and waits in spaces", context.watches.used},

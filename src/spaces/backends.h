@@ -35,12 +35,12 @@ class Backends final : public coord::Spaces {
   void Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) override;
   std::shared_ptr<coord::Backend> Find(GroupId group) override;  // whose calls keep the space at home
   // For who asks through an edge::EdgeBackend, and so lets the space be lent; on a node without reactors, in place.
-  struct Way {
+  struct Handle {
     std::shared_ptr<coord::Backend> backend;  // the others are there while it is held
     edge::FastPath& fast_path;
     edge::MainThreadHub* hub;  // null: there are no reactors
   };
-  Way Reach(GroupId group);  // REQUIRES another than group 1
+  Handle Reach(GroupId group);  // REQUIRES another than group 1
 
   // In the place of the former ones, from which all is recalled. REQUIRES FleetOptions::has_reactors, or none.
   void SetWorkers(std::vector<env::Executor*> reactors);

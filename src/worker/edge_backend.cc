@@ -24,11 +24,11 @@ WorkerBackend::~WorkerBackend() = default;
 
 // There, back and there again; and not from a task that one of its own mailboxes runs.
 void WorkerBackend::Retire(std::shared_ptr<WorkerBackend> backend, std::shared_ptr<const void> group) {
-  ThreadBridge& way = backend->bridge_;
+  ThreadBridge& bridge = backend->bridge_;
   env::Executor& there = backend->main_thread_.executor();
-  way.PostToMain([&way, &there, parts = std::pair(std::move(group), std::move(backend))]() mutable {
-    way.PostToWorker([&way, &there, parts = std::move(parts)]() mutable {
-      way.PostToMain([&there, parts = std::move(parts)]() mutable { there.Post([parts = std::move(parts)] {}); });
+  bridge.PostToMain([&bridge, &there, parts = std::pair(std::move(group), std::move(backend))]() mutable {
+    bridge.PostToWorker([&bridge, &there, parts = std::move(parts)]() mutable {
+      bridge.PostToMain([&there, parts = std::move(parts)]() mutable { there.Post([parts = std::move(parts)] {}); });
     });
   });
 }

@@ -52,7 +52,7 @@ void WatchFeed::Stream::OnCompacted(std::int64_t id, Revision compact_revision) 
 }
 
 bool WatchFeed::Stream::CanTake() const {
-  if (under_way_ <= kStreamBytesMax && feed_.under_way_ <= kWorkerBytesMax) return !full;
+  if (in_flight_bytes_ <= kStreamBytesMax && feed_.in_flight_bytes_ <= kWorkerBytesMax) return !full;
   feed_.ResumeWhenTaken();
   return false;
 }
@@ -103,8 +103,8 @@ void WatchFeed::Send(Stream& stream, coord::WatchHandle watch, Revision revision
   }
   last_->to.emplace_back(watch, &stream);
   ++unreached_;
-  stream.under_way_ += last_->bytes;
-  under_way_ += last_->bytes;
+  stream.in_flight_bytes_ += last_->bytes;
+  in_flight_bytes_ += last_->bytes;
 }
 
 void WatchFeed::Deliver(Delivery& delivery) {
@@ -117,9 +117,9 @@ void WatchFeed::Deliver(Delivery& delivery) {
   std::size_t left = delivery.to.size();
   for (const auto& [watch, stream] : delivery.to) {
     receiver_.OnEvents(watch, delivery.revision, --left == 0 ? std::exchange(delivery.events, {}) : delivery.events);
-    stream->under_way_ -= delivery.bytes;
+    stream->in_flight_bytes_ -= delivery.bytes;
   }
-  under_way_ -= delivery.bytes * delivery.to.size();
+  in_flight_bytes_ -= delivery.bytes * delivery.to.size();
   unreached_ -= delivery.to.size();
 }
 

@@ -37,7 +37,7 @@ class WatchFeed {
    private:
     friend WatchFeed;
     WatchFeed& feed_;
-    std::atomic<std::uint64_t> under_way_ = 0;
+    std::atomic<std::uint64_t> in_flight_bytes_ = 0;
   };
   // Called on the edge's thread. Handles are the edge's throughout.
   class Receiver {
@@ -78,7 +78,7 @@ class WatchFeed {
   std::uint64_t last_mark_ = 0;
   bool resuming_ = false;
   std::atomic<std::size_t> unreached_ = 0;
-  std::atomic<std::uint64_t> under_way_ = 0;
+  std::atomic<std::uint64_t> in_flight_bytes_ = 0;
 };
 
 }  // namespace quorate::edge

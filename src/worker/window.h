@@ -19,12 +19,12 @@ namespace quorate::edge {
 // An edge's sockets. Requests of every kind are weighed by the bytes that they came in.
 struct Intake {
   std::function<std::uint64_t()> bytes_read = [] { return std::uint64_t{0}; };  // since the start
-  std::function<void(bool)> hold = [](bool) {};
+  std::function<void(bool)> pause_reading = [](bool) {};
 };
 
 class Window {
  public:
-  static constexpr std::uint64_t kUnderWayBytesMax = 8 << 20;
+  static constexpr std::uint64_t kInFlightBytesMax = 8 << 20;
   static constexpr std::uint64_t kTaskBytes = 1024;  // what a request holds besides its own
 
   Window(env::Executor& worker, Intake intake) : worker_(worker), intake_(std::move(intake)) {}
@@ -33,7 +33,7 @@ class Window {
   std::uint64_t Send() {
     const std::uint64_t before = std::exchange(sent_, ++tasks_ * kTaskBytes + intake_.bytes_read());
     sent_ = std::max(sent_, before);  // an edge that ends has read nothing
-    if (!held_ && sent_ > limit_) Weigh();
+    if (!paused_ && sent_ > limit_) Weigh();
     return sent_ - before;
   }
   void Taken(std::uint64_t bytes) {
@@ -47,17 +47,17 @@ class Window {
   // It says that it waits before it looks: so it sees what is taken meanwhile, or is told.
   void Weigh() {
     awaits_ = true;
-    limit_ = taken_ + kUnderWayBytesMax;
+    limit_ = taken_ + kInFlightBytesMax;
     const bool full = sent_ > limit_;
     if (!full) awaits_ = false;
-    if (std::exchange(held_, full) != full) intake_.hold(full);
+    if (std::exchange(paused_, full) != full) intake_.pause_reading(full);
   }
 
   env::Executor& worker_;
   const Intake intake_;
   std::uint64_t tasks_ = 0, sent_ = 0;
-  std::uint64_t limit_ = kUnderWayBytesMax;  // as of the last look
-  bool held_ = false;
+  std::uint64_t limit_ = kInFlightBytesMax;  // as of the last look
+  bool paused_ = false;
   alignas(kCacheLine) std::atomic<std::uint64_t> taken_ = 0;
   std::atomic<bool> awaits_ = false;
 };

@@ -184,7 +184,7 @@ std::vector<Variant> OneOfEach() {
 // The steps of a transaction across spaces: a read, a prepare, a list of the held keys, and the end.
 std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
   namespace across = coord::across;
-  const across::Terms terms{{kPeer, Incarnation(1), 1}, across::Way::kVotes, {coord::kSystemGroup, space}};
+  const across::AttemptSpec terms{{kPeer, Incarnation(1), 1}, across::CommitMode::kVotes, {coord::kSystemGroup, space}};
   const coord::PreparePart part{across::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
   const auto ask = [](std::string encoded_part) {
     const coord::PartQuery query{across::Encode(across::Question{std::move(encoded_part)})};

@@ -16,7 +16,7 @@ void PlaceAnyhow(coord::Space& space, const fleet::Nodes& nodes) {
   if (fleet::PlaceFirst(space, nodes).ok()) return;
   coord::Space modest = space;
   modest.nodes.clear();
-  modest.across_zones = false;
+  modest.distinct_zones = false;
   modest.replica_count = std::clamp<std::size_t>(space.replica_count, 1, nodes.size());
   CHECK(fleet::PlaceFirst(modest, nodes).ok());
   space.first = space.voters = space.wanted = modest.wanted;

@@ -58,7 +58,7 @@ using CostScenario = std::function<Cost(std::size_t n)>;
 namespace cost_internal {
 
 inline thread_local Cost counted;
-inline thread_local std::int64_t held_bytes = 0;
+inline thread_local std::int64_t live_bytes = 0;
 
 inline std::int64_t ThreadCpuNanos() {
   timespec now{};
@@ -110,7 +110,7 @@ inline ::testing::AssertionResult CheckGrowth(std::size_t n, const CostScenario&
 template <class Code>
 Cost MeasureCost(Code&& code) {
   cost_internal::counted = {};
-  cost_internal::held_bytes = 0;
+  cost_internal::live_bytes = 0;
   const std::int64_t start = cost_internal::ThreadCpuNanos();
   code();
   Cost cost = cost_internal::counted;
@@ -137,19 +137,19 @@ inline ::testing::AssertionResult CostStaysFlat(std::size_t n, const CostScenari
 // NOLINTBEGIN(misc-definitions-in-headers, cppcoreguidelines-no-malloc)
 [[gnu::weak]] void* operator new(std::size_t size) {
   using quorate::cost_internal::counted;
-  using quorate::cost_internal::held_bytes;
+  using quorate::cost_internal::live_bytes;
   void* block = std::malloc(std::max<std::size_t>(size, 1));
   if (block == nullptr) throw std::bad_alloc();
   const auto bytes = static_cast<std::int64_t>(malloc_usable_size(block));
   ++counted.allocations;
   counted.allocated_bytes += bytes;
-  held_bytes += bytes;
-  counted.peak_bytes = std::max(counted.peak_bytes, held_bytes);
+  live_bytes += bytes;
+  counted.peak_bytes = std::max(counted.peak_bytes, live_bytes);
   return block;
 }
 
 [[gnu::weak]] void operator delete(void* block) noexcept {
-  quorate::cost_internal::held_bytes -= static_cast<std::int64_t>(malloc_usable_size(block));
+  quorate::cost_internal::live_bytes -= static_cast<std::int64_t>(malloc_usable_size(block));
   std::free(block);
 }
 

@@ -54,7 +54,7 @@ Status LocalChecks::Deregister(const std::string& kind, const std::string& id) {
 }
 
 void LocalChecks::Forget(const std::string& key) {
-  if (const auto told = told_.extract(key)) servers_.Cancel(told.mapped().under_way);
+  if (const auto told = told_.extract(key)) servers_.Cancel(told.mapped().in_flight);
   memory_.checks.erase(key);
 }
 
@@ -79,18 +79,18 @@ void LocalChecks::ReportAll() {
 void LocalChecks::Report(const std::string& key) {
   const server::consul::Verdict* verdict = schedule_.VerdictOf(key);
   Told& told = told_[key];
-  if (verdict == nullptr || told.under_way != 0) return;
+  if (verdict == nullptr || told.in_flight != 0) return;
   if (*verdict == told.verdict && net::Reactor::NowNs() - told.at_ns < kReportAgainNs) return;
   const Memory::Kept& kept = memory_.checks.at(key);
   told.verdict = {};  // a report that fails may have arrived
-  told.under_way =
+  told.in_flight =
       servers_.Ask(ReportOf(servers_, kept.check.id, *verdict, kept.token),
                    [this, key, sent = *verdict](const auto& reply) { OnReported(key, sent, BodyOf(reply).status()); });
 }
 
 void LocalChecks::OnReported(const std::string& key, const server::consul::Verdict& verdict, Status status) {
   Told& told = told_.at(key);
-  told.under_way = 0;
+  told.in_flight = 0;
   if (status.ok()) {
     told = {verdict, net::Reactor::NowNs(), 0, ""};
   } else if (SaysNoSuchCheck(status.message())) {

@@ -36,7 +36,7 @@ class LocalChecks {
   struct Told {
     server::consul::Verdict verdict;
     std::uint64_t at_ns = 0;
-    Servers::Id under_way = 0;
+    Servers::Id in_flight = 0;
     std::string refusal;  // the last that was logged
   };
 

@@ -74,15 +74,15 @@ void PrintEntry(const txn::Entry& entry, bool json) {
 int List(const DtxArguments& arguments) {
   const Result<Ledger> open = Open(arguments);
   if (!open.ok()) return FailToRun("dtx ls", open.status().message());
-  const int held = ListHeld(*open->client, arguments.json);  // first: it needs no quorum
-  if (held == kExitCouldNotRun) return held;
+  const int intents_exit = ListIntentLocks(*open->client, arguments.json);  // first: it needs no quorum
+  if (intents_exit == kExitCouldNotRun) return intents_exit;
   const Result<std::vector<txn::Entry>> entries =
       arguments.all ? open->ledger->Read(txn::AllEntries(""), kListed) : open->ledger->ReadOpen(kListed);
   if (!entries.ok()) return Fail("dtx ls", entries.status());
   for (const txn::Entry& entry : *entries) PrintEntry(entry, arguments.json);
   if (entries->size() == kListed)
     std::fprintf(stderr, "there are more: these are the oldest %lld\n", static_cast<long long>(kListed));
-  return held;
+  return intents_exit;
 }
 
 int Show(const DtxArguments& arguments) {

@@ -83,15 +83,15 @@ int CarryOut(client::SpaceSteps& spaces, const RunArguments& arguments) {
   return TellEnd(id, answer->succeeded() ? kExitGood : kExitRefused, arguments.json);
 }
 
-void PrintHeld(const v1::HeldPart& part, bool json) {
+void PrintIntentLocks(const v1::HeldPart& part, bool json) {
   const std::string since = FormatTime(part.since_ms() * 1'000'000);
   const std::vector<std::string> spaces(part.spaces().begin(), part.spaces().end());
   std::vector<JsonObject> keys;
   std::string lines;
-  for (const v1::HeldPart::Keys& held : part.keys()) {
-    keys.emplace_back().AddBytes("key", held.key()).AddBytes("end", held.range_end()).Add("written", held.written());
-    lines.append(held.written() ? "\n  writes " : "\n  reads ").append(Printable(held.key()));
-    if (!held.range_end().empty()) lines.append(" up to ").append(Printable(held.range_end()));
+  for (const v1::HeldPart::Keys& range : part.keys()) {
+    keys.emplace_back().AddBytes("key", range.key()).AddBytes("end", range.range_end()).Add("written", range.written());
+    lines.append(range.written() ? "\n  writes " : "\n  reads ").append(Printable(range.key()));
+    if (!range.range_end().empty()) lines.append(" up to ").append(Printable(range.range_end()));
   }
   JsonObject line;
   line.Add("id", part.id()).Add("outcome", "held").Add("space", part.space()).Add("since", since);
@@ -121,9 +121,9 @@ int RunInSpaces(RunArguments arguments) {
   return CarryOut(spaces, arguments);
 }
 
-int ListHeld(client::EtcdClient& store, bool json) {
-  v1::ListHeldResponse held;
-  const Status asked = store.Invoke(client::path::kTransactionsListHeld, v1::ListHeldRequest(), &held,
+int ListIntentLocks(client::EtcdClient& store, bool json) {
+  v1::ListHeldResponse response;
+  const Status asked = store.Invoke(client::path::kTransactionsListHeld, v1::ListHeldRequest(), &response,
                                     client::EtcdClient::Effect::kRead);
   if (asked.code() == StatusCode::kUnimplemented) return kExitGood;  // a store without spaces
   if (asked.code() == StatusCode::kPermissionDenied) {
@@ -131,9 +131,9 @@ int ListHeld(client::EtcdClient& store, bool json) {
     return kExitGood;
   }
   if (!asked.ok()) return Fail("dtx ls", asked);
-  for (const v1::HeldPart& part : held.parts()) PrintHeld(part, json);
-  for (const std::string& space : held.unheard()) std::fprintf(stderr, "%s did not say what it holds\n", space.c_str());
-  return held.unheard().empty() ? kExitGood : kExitRefused;
+  for (const v1::HeldPart& part : response.parts()) PrintIntentLocks(part, json);
+  for (const std::string& space : response.unheard()) std::fprintf(stderr, "%s did not say what it holds\n", space.c_str());
+  return response.unheard().empty() ? kExitGood : kExitRefused;
 }
 
 }  // namespace quorate::cli

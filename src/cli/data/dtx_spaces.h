@@ -18,6 +18,6 @@ struct RunArguments : ConnectionArguments {
 };
 int RunInSpaces(RunArguments arguments);
 
-int ListHeld(client::EtcdClient& store, bool json);
+int ListIntentLocks(client::EtcdClient& store, bool json);
 
 }  // namespace quorate::cli

@@ -15,7 +15,7 @@
 
 namespace quorate::cli::kubernetes {
 
-struct Standing {  // the cluster as one member sees it
+struct MembershipState {  // the cluster as one member sees it
   bool has_leader = false;
   bool leads = false;     // and has executed all that was decided before
   bool changing = false;  // from one set of voters to another
@@ -26,7 +26,7 @@ struct Standing {  // the cluster as one member sees it
 
   // The vote of nobody who was removed still counts.
   bool Settled() const;
-  friend bool operator==(const Standing&, const Standing&) = default;
+  friend bool operator==(const MembershipState&, const MembershipState&) = default;
 };
 
 struct MemberChange {
@@ -37,7 +37,7 @@ struct MemberChange {
 
 // Any one of them is safe now; the most urgent first. `pods` is the record's, read after `standing` was seen: so a
 // change that comes too late names a member that is gone or an address that is taken, and is refused.
-std::vector<MemberChange> PossibleChanges(const Standing& standing, const PodNames& names, int replicas,
+std::vector<MemberChange> PossibleChanges(const MembershipState& state, const PodNames& names, int replicas,
                                           const std::map<int, ReplicaId>& pods);
 
 }  // namespace quorate::cli::kubernetes

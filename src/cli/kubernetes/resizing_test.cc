@@ -14,21 +14,21 @@ struct PodsTest : ::testing::Test {
   void Have(int members, const std::set<int>& away = {}) {
     for (int ordinal = 0; ordinal < members; ++ordinal) {
       pods[ordinal] = IdOf(ordinal);
-      standing.members[IdOf(ordinal)] = names.Peer(ordinal);
-      standing.voters.insert(IdOf(ordinal));
-      if (!away.contains(ordinal)) standing.reached.insert(IdOf(ordinal));
+      state.members[IdOf(ordinal)] = names.Peer(ordinal);
+      state.voters.insert(IdOf(ordinal));
+      if (!away.contains(ordinal)) state.reached.insert(IdOf(ordinal));
     }
   }
-  Changes To(int replicas) const { return PossibleChanges(standing, names, replicas, pods); }
+  Changes To(int replicas) const { return PossibleChanges(state, names, replicas, pods); }
 
   PodNames names = *PodNames::Of("my-set-0", {"my-set-0.peers.svc", 2380});
-  Standing standing;
+  MembershipState state;
   std::map<int, ReplicaId> pods;
 };
 
 TEST_F(PodsTest, NobodyGoesForBeingAwayOrSwitchedOffOrNoPod) {
   Have(3, {2});
-  standing.members[IdOf(7)] = {"my-set-7.elsewhere.svc", 2380};
+  state.members[IdOf(7)] = {"my-set-7.elsewhere.svc", 2380};
   EXPECT_EQ(To(3), Changes());
   EXPECT_EQ(To(0), Changes());
 }
@@ -36,9 +36,9 @@ TEST_F(PodsTest, NobodyGoesForBeingAwayOrSwitchedOffOrNoPod) {
 TEST_F(PodsTest, TheDeadGoFirstAndOneAtATime) {
   Have(5, {3});
   EXPECT_EQ(To(3), (Changes{Goes(3), Goes(4)}));
-  standing.members.erase(IdOf(3));
+  state.members.erase(IdOf(3));
   EXPECT_EQ(To(3), Changes());
-  standing.voters.erase(IdOf(3));
+  state.voters.erase(IdOf(3));
   EXPECT_EQ(To(3), Changes{Goes(4)});
 }
 
@@ -49,7 +49,7 @@ TEST_F(PodsTest, NobodyGoesWhomTheMajorityNeeds) {
 
 TEST_F(PodsTest, TheLastVoterWaitsForWhoIsStillTaught) {
   Have(2);
-  standing.voters.erase(IdOf(0));
+  state.voters.erase(IdOf(0));
   EXPECT_EQ(To(1), Changes());
 }
 
@@ -57,13 +57,13 @@ TEST_F(PodsTest, AnEntryReplacesOnlyWhoIsSilentAndOnlyOnce) {
   Have(3, {2});
   pods = {{1, IdOf(11)}, {2, IdOf(12)}, {3, IdOf(13)}};
   EXPECT_EQ(To(3), (Changes{{2, IdOf(2), IdOf(12)}}));
-  standing.removed.insert(IdOf(12));
+  state.removed.insert(IdOf(12));
   EXPECT_EQ(To(4), (Changes{{3, ReplicaId(), IdOf(13)}}));
 }
 
 TEST_F(PodsTest, ARecordThatCannotBeReadIsNotTakenForAnEmptyOne) {
   Have(2);
-  const Record record{"", ClusterId(7), {ClusterId(5), ClusterId(6)}, pods, standing.members, {IdOf(3)}};
+  const Record record{"", ClusterId(7), {ClusterId(5), ClusterId(6)}, pods, state.members, {IdOf(3)}};
   RecordData data = EncodeRecord(record, names);
   data["note"] = "somebody's";
   EXPECT_EQ(*DecodeRecord(data, names), record);

@@ -13,21 +13,21 @@
 namespace quorate::cli::kubernetes {
 namespace {
 
-Standing StandingOf(host::GroupHost& host, const std::set<ReplicaId>& linked) {
+MembershipState ReadMembershipState(host::GroupHost& host, const std::set<ReplicaId>& linked) {
   const coord::ClusterView view = host.backend().cluster();
   const consensus::Membership& membership = host.group().membership();
-  Standing standing;
-  standing.has_leader = static_cast<bool>(view.leader);
-  standing.leads = view.leader == view.self && host.present().now() &&
+  MembershipState state;
+  state.has_leader = static_cast<bool>(view.leader);
+  state.leads = view.leader == view.self && host.present().now() &&
                    host.machine().feature_level() >= coord::kMembersLevel && !host.machine().members().empty();
-  standing.changing = !membership.outgoing.empty();
+  state.changing = !membership.outgoing.empty();
   for (const server::Member& member : server::AddressesOf(host.backend().members()))
-    standing.members[member.id] = member.peer;
-  for (const ReplicaId id : host.machine().removed_members()) standing.removed.insert(id);
-  standing.voters = {membership.voters.begin(), membership.voters.end()};
-  standing.reached = linked;
-  standing.reached.insert(view.self);
-  return standing;
+    state.members[member.id] = member.peer;
+  for (const ReplicaId id : host.machine().removed_members()) state.removed.insert(id);
+  state.voters = {membership.voters.begin(), membership.voters.end()};
+  state.reached = linked;
+  state.reached.insert(view.self);
+  return state;
 }
 
 coord::CommandBody CommandFor(const MemberChange& change, const std::string& url) {
@@ -59,7 +59,7 @@ Status RunningMember::Run() {
 void RunningMember::OnChores(host::GroupHost& host, const std::set<ReplicaId>& linked) {
   std::unique_lock lock(mutex_);
   if (std::exchange(stop_, false)) std::raise(SIGINT);  // from here, where the node is sure to listen
-  if (!standing_) standing_ = StandingOf(host, linked);
+  if (!state_) state_ = ReadMembershipState(host, linked);
   const std::optional<MemberChange> change = std::exchange(change_, std::nullopt);
   lock.unlock();
   news_.notify_all();
@@ -90,11 +90,11 @@ void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
   });
 }
 
-std::optional<Standing> RunningMember::Look() {
+std::optional<MembershipState> RunningMember::Look() {
   std::unique_lock lock(mutex_);
-  standing_.reset();
-  news_.wait(lock, [this] { return standing_ || ended_; });
-  return standing_;
+  state_.reset();
+  news_.wait(lock, [this] { return state_ || ended_; });
+  return state_;
 }
 
 Status RunningMember::Propose(const MemberChange& change) {

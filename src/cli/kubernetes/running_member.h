@@ -26,7 +26,7 @@ class RunningMember {
   bool dismissed() const { return dismissed_; }
 
   // Waits for the member's next chores. Nothing: it has ended.
-  std::optional<Standing> Look();
+  std::optional<MembershipState> Look();
   // Waits until it is decided or refused.
   Status Propose(const MemberChange& change);
   // It hands its leadership over, and Run returns.
@@ -40,7 +40,7 @@ class RunningMember {
   bool dismissed_ = false;
   std::mutex mutex_;  // of all below
   std::condition_variable news_;
-  std::optional<Standing> standing_;
+  std::optional<MembershipState> state_;
   std::optional<MemberChange> change_;
   std::optional<Status> outcome_;
   bool stop_ = false;

@@ -23,7 +23,7 @@ std::string ChangeInWords(const MemberChange& change, const PodNames& names) {
 
 void Steward::Run() {
   Hindrance hindrance;
-  while (const std::optional<Standing> standing = member_.Look()) {
+  while (const std::optional<MembershipState> state = member_.Look()) {
     const bool asked_before = termination_.asked();
     termination_.Pause({});
     const auto now = std::chrono::steady_clock::now();
@@ -31,7 +31,7 @@ void Steward::Run() {
     due_ = now + kStewardsRound;
     if (termination_.asked() && MayStop()) break;
     // A follower in good standing leaves the API server alone.
-    if (standing->leads || !standing->has_leader || !recorded_) hindrance.Note(Tend(*standing));
+    if (state->leads || !state->has_leader || !recorded_) hindrance.Note(Tend(*state));
     if (outdated_) break;
   }
   member_.Stop();
@@ -54,7 +54,7 @@ bool Steward::MayStop() {
   return true;
 }
 
-Status Steward::Tend(const Standing& standing) {
+Status Steward::Tend(const MembershipState& state) {
   const Result<Record> record = pod_.api.ReadRecord();
   if (!record.ok()) return record.status();
   outdated_ = record->replaces.contains(owner_.cluster) || record->removed.contains(owner_.member);
@@ -68,25 +68,25 @@ Status Steward::Tend(const Standing& standing) {
   Record now = *record;
   now.cluster = owner_.cluster;
   now.pods[pod_.names.own()] = owner_.member;
-  if (standing.leads && standing.Settled()) {
-    now.members = standing.members;
+  if (state.leads && state.Settled()) {
+    now.members = state.members;
     now.removed.clear();
     for (const auto& [ordinal, id] : now.pods) {
-      if (standing.removed.contains(id)) now.removed.insert(id);
+      if (state.removed.contains(id)) now.removed.insert(id);
     }
   }
   RETURN_IF_ERROR(pod_.api.Change(*record, now));
   recorded_ = true;
   const Result<Scale> scale = pod_.api.ReadScale();
   if (!scale.ok()) return scale.status();
-  return standing.leads ? Resize(standing, now, scale->replicas) : CheckMajority(standing, now, scale->replicas);
+  return state.leads ? Resize(state, now, scale->replicas) : CheckMajority(state, now, scale->replicas);
 }
 
-Status Steward::Resize(const Standing& standing, const Record& record, int replicas) {
+Status Steward::Resize(const MembershipState& state, const Record& record, int replicas) {
   Status refused;
-  for (const MemberChange& change : PossibleChanges(standing, pod_.names, replicas, record.pods)) {
+  for (const MemberChange& change : PossibleChanges(state, pod_.names, replicas, record.pods)) {
     // The API server may have taken its time, and a change that timed out may have happened.
-    if (member_.Look() != standing) return Status::Ok();
+    if (member_.Look() != state) return Status::Ok();
     const std::string words = ChangeInWords(change, pod_.names);
     const Status outcome = member_.Propose(change);
     if (outcome.ok()) {
@@ -99,17 +99,17 @@ Status Steward::Resize(const Standing& standing, const Record& record, int repli
   return refused;
 }
 
-Status Steward::CheckMajority(const Standing& standing, const Record& record, int replicas) const {
+Status Steward::CheckMajority(const MembershipState& state, const Record& record, int replicas) const {
   // In the middle of a removal only the record still has all whose votes count.
-  const auto& members = standing.Settled() || record.members.empty() ? standing.members : record.members;
+  const auto& members = state.Settled() || record.members.empty() ? state.members : record.members;
   std::size_t beyond = 0;
   int needed = 0;
   for (const auto& [id, peer] : members) {
     const int ordinal = pod_.names.OrdinalAt(peer).value_or(0);
-    if (ordinal >= replicas && !standing.reached.contains(id)) ++beyond;
+    if (ordinal >= replicas && !state.reached.contains(id)) ++beyond;
     needed = std::max(needed, ordinal + 1);
   }
-  if (standing.has_leader || replicas <= 0 || 2 * beyond < members.size()) return Status::Ok();
+  if (state.has_leader || replicas <= 0 || 2 * beyond < members.size()) return Status::Ok();
   return Status::Unavailable(
       "no majority: pods were scaled away before their members could leave. Bring them back with kubectl scale "
       "statefulset " +

@@ -25,9 +25,9 @@ class Steward {
 
  private:
   bool MayStop();
-  Status Tend(const Standing& standing);
-  Status Resize(const Standing& standing, const Record& record, int replicas);
-  Status CheckMajority(const Standing& standing, const Record& record, int replicas) const;
+  Status Tend(const MembershipState& state);
+  Status Resize(const MembershipState& state, const Record& record, int replicas);
+  Status CheckMajority(const MembershipState& state, const Record& record, int replicas) const;
 
   const Pod& pod_;
   const Owner owner_;

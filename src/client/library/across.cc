@@ -42,7 +42,7 @@ bool DecodePart(std::string_view bytes, CommittedInSpace* part) {
   return Decode(bytes, part) && ForEachField(bytes, take);
 }
 
-bool DecodeAcross(std::string_view bytes, CommittedAcross* all) {
+bool DecodeCrossSpaceResponse(std::string_view bytes, CommittedAcross* all) {
   return ForEachField(bytes, [all](const Field& field) {
     if (field.number == 1) all->id = field.bytes;
     if (field.number == 2) all->succeeded = field.value != 0;
@@ -57,9 +57,9 @@ bool WantsNewToken(const Error& why) {
 }
 
 // One request, which is sent once more with new tokens if one of them has ended.
-class AcrossCall final : public std::enable_shared_from_this<AcrossCall> {
+class CrossSpaceCall final : public std::enable_shared_from_this<CrossSpaceCall> {
  public:
-  AcrossCall(Client::Core& core, Across request, Callback<CommittedAcross> then, CallOptions options)
+  CrossSpaceCall(Client::Core& core, Across request, Callback<CommittedAcross> then, CallOptions options)
       : core_(core), request_(std::move(request)), then_(std::move(then)), options_(std::move(options)) {
     method_.writes_once = std::ranges::any_of(request_.parts, MayWrite, &SpacePart::txn);
     if (method_.writes_once && request_.id.empty()) request_.id = Across::NewId();
@@ -72,14 +72,14 @@ class AcrossCall final : public std::enable_shared_from_this<AcrossCall> {
     for (const SpacePart& part : request_.parts)
       out.Chosen(2, EncodePart(part, core_.space_users.Of(part.space).token));
     out.Number(3, request_.revisions).Number(4, request_.classic);
-    BeginCall(core_, method_, out.Take(), WithTimeLeft(), std::bind_front(&AcrossCall::Tell, shared_from_this()),
-              std::bind_front(&AcrossCall::OnRefused, shared_from_this()));
+    BeginCall(core_, method_, out.Take(), WithTimeLeft(), std::bind_front(&CrossSpaceCall::Tell, shared_from_this()),
+              std::bind_front(&CrossSpaceCall::OnRefused, shared_from_this()));
   }
 
  private:
   bool Tell(std::string_view answer) {
     CommittedAcross all;
-    if (!DecodeAcross(answer, &all) || all.parts.size() != request_.parts.size()) return false;
+    if (!DecodeCrossSpaceResponse(answer, &all) || all.parts.size() != request_.parts.size()) return false;
     then_(std::move(all));
     return true;
   }
@@ -129,7 +129,7 @@ std::string Across::NewId() {
 }
 
 void Across::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
-  std::make_shared<client::AcrossCall>(core, *this, std::move(then), std::move(call))->Send();
+  std::make_shared<client::CrossSpaceCall>(core, *this, std::move(then), std::move(call))->Send();
 }
 
 void SignInTo::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {

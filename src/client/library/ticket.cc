@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kTicketsMax = 2'000;
 constexpr auto kLockTtlMin = std::chrono::seconds(2);  // a lease's least
 constexpr auto kLockTtlMax = std::chrono::hours(24);
-constexpr auto kBriefHold = std::chrono::milliseconds(10);  // what is released sooner is spared the call for its end
+constexpr auto kAwaitEndDelay = std::chrono::milliseconds(10);  // what is released sooner is spared the call for its end
 constexpr int kRenewalTriesPerTtl = 10;
 
 }  // namespace
@@ -93,7 +93,7 @@ void Grant::Impl::OnAnswer(const Reply<client::TicketSeen>& seen) {
   }
   ticket_ = seen->ticket;
   token_.number = seen->token;
-  listen_at_ = client::BootTime() + kBriefHold;
+  listen_at_ = client::BootTime() + kAwaitEndDelay;
   Tick();
 }
 

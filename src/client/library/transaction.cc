@@ -109,9 +109,9 @@ class Transaction::Impl {
   Ended EndPlain(const Txn* keys);
   Ended EndWithLedger(const Txn* keys);
   void GoOn(const Txn* keys);
-  Database::Answer Tell(const txn::Order& order);
-  txn::Said Hear(const txn::Order& order, const DatabaseAnswer& answer);
-  void AskLedger(const txn::Order& order, const Txn* keys);
+  Database::Answer Tell(const txn::StepRequest& order);
+  txn::Said Hear(const txn::StepRequest& order, const DatabaseAnswer& answer);
+  void AskLedger(const txn::StepRequest& order, const Txn* keys);
   txn::BeginArguments BeginningOf(std::string id, std::vector<std::string> names, std::uint64_t now_ms,
                                   milliseconds ahead) const {
     return {std::move(id), std::move(names), now_ms,
@@ -132,8 +132,8 @@ class Transaction::Impl {
   std::uint32_t attempt_ = 1;
   std::map<std::string, Database*> databases_;
   std::optional<txn::TwoPhase> steps_;
-  std::vector<txn::Order> working_;  // answered when the program has done its part
-  std::optional<txn::Order> begin_;  // answered when the ledger's word is wanted
+  std::vector<txn::StepRequest> working_;  // answered when the program has done its part
+  std::optional<txn::StepRequest> begin_;  // answered when the ledger's word is wanted
   std::function<Reply<txn::Entry>()> begun_;
   std::chrono::nanoseconds linger_{0};  // of its decision: short where the databases are quick
   Ended told_;
@@ -190,7 +190,7 @@ std::optional<Error> Transaction::Impl::AskToBegin() {
     attempt_ = begun->attempt;
   }
   steps_.emplace(names, true);
-  for (txn::Order& order : steps_->Next()) {
+  for (txn::StepRequest& order : steps_->Next()) {
     if (order.step == txn::Step::kBegin) {
       begin_ = std::move(order);
     } else {
@@ -269,7 +269,7 @@ Ended Transaction::Impl::EndAlone(const Txn* keys) {
 
 Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
   if (keys == nullptr) steps_->GiveUp();  // nothing is prepared: the store is told once, and need not hear it
-  for (const txn::Order& order : working_) steps_->On(order, keys == nullptr ? txn::Said::kNo : txn::Said::kYes);
+  for (const txn::StepRequest& order : working_) steps_->On(order, keys == nullptr ? txn::Said::kNo : txn::Said::kYes);
   GoOn(keys);  // rolls back at once, whether or not the store has answered
   Reply<txn::Entry> begun = !own_id_ ? begun_() : Reply<txn::Entry>(txn::Entry());
   if (!begun.ok()) Because(begun.error().text);
@@ -285,15 +285,15 @@ Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
 
 // Carries out what the core wants: databases side by side, and the ledger.
 void Transaction::Impl::GoOn(const Txn* keys) {
-  for (std::vector<txn::Order> orders = steps_->Next(); !orders.empty(); orders = steps_->Next()) {
+  for (std::vector<txn::StepRequest> orders = steps_->Next(); !orders.empty(); orders = steps_->Next()) {
     const bool prepares = orders.front().step == txn::Step::kPrepare;
     const auto asked_at = std::chrono::steady_clock::now();
     if (prepares) ++core_->ledger.decisions.preparing;
     std::vector<Database::Answer> answers;
-    for (const txn::Order& order : orders) {
+    for (const txn::StepRequest& order : orders) {
       if (!order.database.empty()) answers.push_back(Try([&] { return Tell(order); }));
     }
-    for (const txn::Order& order : orders) {
+    for (const txn::StepRequest& order : orders) {
       if (order.database.empty()) AskLedger(order, keys);
     }
     const std::vector<DatabaseAnswer> said = WaitForAll(answers);
@@ -302,13 +302,13 @@ void Transaction::Impl::GoOn(const Txn* keys) {
       linger_ = std::min<std::chrono::nanoseconds>((std::chrono::steady_clock::now() - asked_at) / 2, kLingerMax);
     }
     auto answer = said.begin();
-    for (const txn::Order& order : orders) {
+    for (const txn::StepRequest& order : orders) {
       if (!order.database.empty()) steps_->On(order, Hear(order, *answer++));
     }
   }
 }
 
-Database::Answer Transaction::Impl::Tell(const txn::Order& order) {
+Database::Answer Transaction::Impl::Tell(const txn::StepRequest& order) {
   Database& database = *databases_.at(order.database);
   switch (order.step) {
     case txn::Step::kPrepare:
@@ -320,7 +320,7 @@ Database::Answer Transaction::Impl::Tell(const txn::Order& order) {
   }
 }
 
-txn::Said Transaction::Impl::Hear(const txn::Order& order, const DatabaseAnswer& answer) {
+txn::Said Transaction::Impl::Hear(const txn::StepRequest& order, const DatabaseAnswer& answer) {
   if (order.step == txn::Step::kRollBack) NoteRemainingChanges(order.database, answer);
   if (answer.word == Word::kNo || answer.word == Word::kUnknown) {
     if (order.step != txn::Step::kPrepare) told_.pending.push_back(order.database);
@@ -330,7 +330,7 @@ txn::Said Transaction::Impl::Hear(const txn::Order& order, const DatabaseAnswer&
   return kSaid[static_cast<std::size_t>(answer.word)];
 }
 
-void Transaction::Impl::AskLedger(const txn::Order& order, const Txn* keys) {
+void Transaction::Impl::AskLedger(const txn::StepRequest& order, const Txn* keys) {
   const bool commit = order.step == txn::Step::kDecide;
   txn::DecideArguments arguments{.id = id(),
                                  .attempt = attempt_,

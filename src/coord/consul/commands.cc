@@ -21,7 +21,7 @@ Status PassGuards(const Operations& operations, const Execution& run) {
     if (verb == Verb::kClear) add("", true);
     if (const auto entry = Unpack<Entry>(record)) add(entry->key, verb == Verb::kDeleteTree);
     if (const auto session = Unpack<Session>(record); session && verb == Verb::kDelete) {
-      for (const Entry& held : run.state.consul->Linked<Entry>(By::kSession, KeyOf(*session))) add(held.key, false);
+      for (const Entry& locked : run.state.consul->Linked<Entry>(By::kSession, KeyOf(*session))) add(locked.key, false);
     }
   }
   return run.state.fencing.Admit(run.envelope, {.ranges = {ranges.begin(), ranges.end()}, .of_consul = true});

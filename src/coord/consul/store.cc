@@ -106,7 +106,7 @@ Store::Store(Tables& tables) : tables_(tables) {
   tables_.Scan(store::Table::kConsul, [this](std::string_view key, std::string_view row) {
     const auto kind = static_cast<RecordKind>(key.empty() ? 0 : key[0]);
     const Handling* handling = HandlingOf(kind);
-    const Held record = handling == nullptr ? nullptr : handling->decode(key.substr(1), row);
+    const RecordPtr record = handling == nullptr ? nullptr : handling->decode(key.substr(1), row);
     if (record == nullptr) return tables_.Damaged("the table of Consul's port");
     if (QUORATE_BUG(consul_lock_delay_lost_in_snapshot) && kind == RecordKind::kTimer &&
         key.substr(1).starts_with(static_cast<char>(Timed::kLockDelay)))
@@ -164,10 +164,10 @@ const void* Store::Find(RecordKind kind, std::string_view key) const {
   return found == rows(kind).end() ? nullptr : found->second.get();
 }
 
-Store::Held Store::Place(RecordKind kind, const std::string& key, const Held& record) {
+Store::RecordPtr Store::Place(RecordKind kind, const std::string& key, const RecordPtr& record) {
   Rows& all = rows_[static_cast<std::size_t>(kind)];
   const auto at = all.try_emplace(key).first;
-  Held before = std::exchange(at->second, record);
+  RecordPtr before = std::exchange(at->second, record);
   if (record == nullptr) all.erase(at);
   const auto name = [&](const Link& link) { return LinkOf(kind, link.by, link.owner).append(link.rank).append(key); };
   for (const Link& link : HandlingOf(kind)->links(before.get())) links_.erase(name(link));
@@ -175,8 +175,8 @@ Store::Held Store::Place(RecordKind kind, const std::string& key, const Held& re
   return before;
 }
 
-void Store::Change(RecordKind kind, std::string key, Held record) {
-  Held before = Place(kind, key, record);
+void Store::Change(RecordKind kind, std::string key, RecordPtr record) {
+  RecordPtr before = Place(kind, key, record);
   if (before != record) journal_.push_back({kind, std::move(key), std::move(before), std::move(record)});
 }
 
@@ -184,7 +184,7 @@ void Store::Commit(Texts topics) {
   news_ = std::move(topics);
   KeepPinnedRecords();
   for (const Step& step : std::exchange(journal_, {})) {
-    const auto row = [&step](const Held& record) {
+    const auto row = [&step](const RecordPtr& record) {
       return record ? HandlingOf(step.kind)->encode(record.get()) : std::string();
     };
     std::string key = static_cast<char>(step.kind) + step.key;

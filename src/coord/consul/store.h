@@ -107,11 +107,11 @@ class Store {
   Texts TakeNews() { return std::exchange(news_, {}); }  // the topics of the last Commit
 
  private:
-  using Held = std::shared_ptr<const void>;
+  using RecordPtr = std::shared_ptr<const void>;
   struct Step {
     RecordKind kind;
     std::string key;
-    Held before, after;
+    RecordPtr before, after;
   };
   using AllRows = std::array<Rows, static_cast<std::size_t>(RecordKind::kNote) + 1>;
   struct Pinned {
@@ -124,8 +124,8 @@ class Store {
   static std::string LinkOf(RecordKind kind, By by, std::string_view owner);
   const Rows& rows(RecordKind kind) const { return rows_[static_cast<std::size_t>(kind)]; }
   const void* Find(RecordKind kind, std::string_view key) const;
-  void Change(RecordKind kind, std::string key, Held record);
-  Held Place(RecordKind kind, const std::string& key, const Held& record);  // returns what was there
+  void Change(RecordKind kind, std::string key, RecordPtr record);
+  RecordPtr Place(RecordKind kind, const std::string& key, const RecordPtr& record);  // returns what was there
   void KeepPinnedRecords();
 
   Tables& tables_;

@@ -42,9 +42,9 @@ Status Transaction::Lock(Entry entry) {
   }
   entry.lock_index = 1;
   if (const Entry* old = store_.Find<Entry>(entry.key)) {
-    const bool holds = old->session == entry.session;
-    if (!holds && !old->session.empty()) return Declined("failed to lock " + Title(entry) + ", lock is already held");
-    entry.lock_index = old->lock_index + (holds ? 0 : 1);
+    const bool already_held = old->session == entry.session;
+    if (!already_held && !old->session.empty()) return Declined("failed to lock " + Title(entry) + ", lock is already held");
+    entry.lock_index = old->lock_index + (already_held ? 0 : 1);
   }
   return KeepAndShow(std::move(entry));
 }
@@ -93,14 +93,14 @@ void Transaction::Wind(const Session& session) {
 
 void Transaction::Delete(const Session& session) {
   Drop(session);
-  for (const Entry* held : Listed(store_.Linked<Entry>(By::kSession, KeyOf(session)))) {
+  for (const Entry* locked : Listed(store_.Linked<Entry>(By::kSession, KeyOf(session)))) {
     if (!session.deletes || !QUORATE_BUG(consul_deleted_key_has_no_delay)) {
-      Arm(Timed::kLockDelay, held->key, std::min(session.lock_delay_ns, kLockDelayMaxNs));
+      Arm(Timed::kLockDelay, locked->key, std::min(session.lock_delay_ns, kLockDelayMaxNs));
     }
     if (session.deletes) {
-      Drop(*held);
+      Drop(*locked);
     } else {
-      Keep(Entry{held->key, held->value, held->flags, {}, held->lock_index});
+      Keep(Entry{locked->key, locked->value, locked->flags, {}, locked->lock_index});
     }
   }
   DeleteAll(store_.Linked<PreparedQuery>(By::kSession, KeyOf(session)));

@@ -66,7 +66,7 @@ std::map<std::string_view, Guarded> ByLock(const Guards& guards, const Writes& w
   return by_lock;
 }
 
-bool HoldsToWrite(const Ticket& holder) {
+bool HolderMayWrite(const Ticket& holder) {
   return holder.mode != LockMode::kShared || QUORATE_BUG(lock_reader_writes);
 }
 
@@ -86,7 +86,7 @@ Status Fencing::Admit(const Envelope& command, Writes writes) {
   std::set<std::string_view> writable;
   for (const Fence& fence : writes.shown) {
     const Ticket* holder = HolderOf(fence);
-    if (holder != nullptr && HoldsToWrite(*holder)) writable.insert(holder->lock);
+    if (holder != nullptr && HolderMayWrite(*holder)) writable.insert(holder->lock);
   }
   std::vector<Guarded> forced;
   for (const auto& [lock, guarded] : ByLock(guards_, writes, level_.now())) {
@@ -106,7 +106,7 @@ Status Fencing::Admit(const Envelope& command, Writes writes) {
 }
 
 void Fencing::ZnodeWriter::Show(const Ticket& holder) {
-  if (HoldsToWrite(holder)) locks.insert(holder.lock);
+  if (HolderMayWrite(holder)) locks.insert(holder.lock);
 }
 
 bool Fencing::AdmitsZnode(std::string_view path, ZnodeWriter* writer) const {

@@ -33,7 +33,7 @@ void LockReader::OnNotice(LockNotice notice) {
   if (listener != listeners_.end() && listener->first.first == ticket) changed_.push_back(ticket);
   if (notice.ended.ok()) return;
   ends_.emplace(ticket, std::move(notice));
-  ends_in_order_.push_back(ticket);
+  end_notice_order_.push_back(ticket);
   if (changed_.empty()) ForgetOldEnds();
 }
 
@@ -56,7 +56,7 @@ void LockReader::Pump() {
 }
 
 void LockReader::ForgetOldEnds() {
-  for (; ends_in_order_.size() > kEndsKept; ends_in_order_.pop_front()) ends_.erase(ends_in_order_.front());
+  for (; end_notice_order_.size() > kEndsKept; end_notice_order_.pop_front()) ends_.erase(end_notice_order_.front());
 }
 
 std::optional<TicketState> LockReader::News(const AwaitTicket& query) const {

@@ -58,7 +58,7 @@ class LockReader {
   std::vector<TicketId> changed_;  // of those that somebody awaits
   // Why tickets have ended lately: who was told "it waits" may ask a moment too late.
   std::map<TicketId, LockNotice> ends_;
-  std::deque<TicketId> ends_in_order_;
+  std::deque<TicketId> end_notice_order_;
 };
 
 }  // namespace quorate::coord

@@ -12,7 +12,7 @@ inline constexpr auto kFields<SpacePort> = std::tuple(&SpacePort::wire, &SpacePo
 template <>
 inline constexpr auto kFields<Space> =
     std::tuple(&Space::group, &Space::version, &Space::name, &Space::phase, &Space::protocol, &Space::created_ms,
-               &Space::replica_count, &Space::nodes, &Space::across_zones, &Space::quota_bytes, &Space::ports,
+               &Space::replica_count, &Space::nodes, &Space::distinct_zones, &Space::quota_bytes, &Space::ports,
                &Space::generation, &Space::first, &Space::voters, &Space::wanted, &Space::leaving);
 template <>
 inline constexpr auto kFields<NodeZone> = std::tuple(&NodeZone::node, &NodeZone::zone);

@@ -69,7 +69,7 @@ struct Space {
   // ---- what was asked for
   std::uint32_t replica_count = 0;
   std::vector<std::string> nodes;  // by name: copies are on these only; empty = on any
-  bool across_zones = false;       // no two in one
+  bool distinct_zones = false;       // no two in one
   std::int64_t quota_bytes = 0;    // 0 = none
   std::vector<SpacePort> ports;
 

@@ -21,13 +21,13 @@ class Tables;
 
 namespace quorate::coord::across {
 
-class Claims {
+class Reservations {
  public:
-  explicit Claims(Tables& tables) : tables_(tables) {}
+  explicit Reservations(Tables& tables) : tables_(tables) {}
   bool Load(std::string_view key, std::string_view row);  // false: it is none of these
 
   // Who has one keeps its place. One that is too large, or one too many, is not taken.
-  void Stake(const std::string& name, Holds holds, std::uint64_t now_ns);
+  void Stake(const std::string& name, IntentLocks locks, std::uint64_t now_ns);
   bool Drop(const std::string& name);
   void DropLapsed(std::uint64_t now_ns);
   Status Close(std::uint64_t gate, std::uint64_t now_ns, std::uint64_t for_ms);
@@ -35,20 +35,20 @@ class Claims {
 
   // Claims are told by an AttemptId without a node.
   std::optional<AttemptId> ClosedGate() const;
-  std::optional<AttemptId> Before(const std::string& name, const Holds& wanted,
+  std::optional<AttemptId> Before(const std::string& name, const IntentLocks& wanted,
                                   std::uint64_t now_ns) const;  // the last
-  bool Has(const AttemptId& claim) const { return begins_.contains(claim.number); }
+  bool Has(const AttemptId& reservation) const { return begins_.contains(reservation.number); }
   bool empty() const { return all_.empty(); }
 
  private:
-  void Put(const std::string& name, Claim claim);
-  void Keep(const std::string& name, Claim claim);
+  void Put(const std::string& name, Reservation reservation);
+  void Keep(const std::string& name, Reservation reservation);
   std::uint64_t NextSerial(std::uint64_t now_ns) const;
 
   Tables& tables_;
-  std::map<std::string, Claim> all_;
+  std::map<std::string, Reservation> all_;
   std::map<std::uint64_t, std::uint64_t> begins_;  // from_ns, by serial
-  HoldIndex claimed_;
+  IntentLockIndex claimed_;
 };
 
 }  // namespace quorate::coord::across

@@ -12,19 +12,19 @@ namespace quorate::coord {
 namespace across {
 namespace {
 
-Settled EndPart(const Intent& intent, Standing end, const Execution& run) {
+Settled EndPart(const Intent& intent, ParticipantState end, const Execution& run) {
   Settled settled{end};
   if (IsCommitted(end.stage)) {
-    const bool hold = intent.standing.compares_hold;
-    const bool first = QUORATE_BUG(across_own_compares_choose) ? hold : end.stage == Stage::kFirst;
-    settled.revision = CommitBranch(intent.terms, first ? intent.first : intent.second, first, hold, run);
+    const bool compares_hold = intent.state.compares_hold;
+    const bool first = QUORATE_BUG(across_own_compares_choose) ? compares_hold : end.stage == Stage::kFirst;
+    settled.revision = CommitBranch(intent.spec, first ? intent.first : intent.second, first, compares_hold, run);
   }
   Intents& intents = run.state.participant->intents();
-  const Terms& terms = intent.terms;
-  if (terms.way == Way::kRecord) {
-    intents.Erase(terms.attempt);  // nobody learns the outcome from here
+  const AttemptSpec& spec = intent.spec;
+  if (spec.mode == CommitMode::kRecord) {
+    intents.Erase(spec.attempt);  // nobody learns the outcome from here
   } else {
-    intents.Put({{terms.attempt, terms.way, terms.groups}, end, run.index, 0, settled.revision});
+    intents.Put({{spec.attempt, spec.mode, spec.groups}, end, run.index, 0, settled.revision});
   }
   return settled;
 }
@@ -33,8 +33,8 @@ Settled TakeStep(const Step& step, const Execution& run) {
   Intents& intents = run.state.participant->intents();
   const Intent* intent = step.record.empty() ? intents.Find(step.attempt) : intents.HolderOf(step.record);
   if (intent == nullptr && !step.record.empty()) return {{Stage::kForgotten}};
-  const Standing before = intent == nullptr ? intents.StandingOf(step.attempt) : intent->standing;
-  const Standing after = After(before, step.move);
+  const ParticipantState before = intent == nullptr ? intents.StateOf(step.attempt) : intent->state;
+  const ParticipantState after = After(before, step.move);
   if (after == before) return {after, intent == nullptr ? 0 : intent->revision};
   if (after.stage == Stage::kForgotten) {
     intents.Forget(step.attempt);
@@ -42,7 +42,7 @@ Settled TakeStep(const Step& step, const Execution& run) {
     intents.Put({{step.attempt}, after, run.index});
   } else if (after.stage == Stage::kPrepared) {
     Intent sealed = *intent;
-    sealed.standing = after;
+    sealed.state = after;
     intents.Put(std::move(sealed));
   } else {
     return EndPart(*intent, after, run);
@@ -54,14 +54,14 @@ Settled TakeStep(const Step& step, const Execution& run) {
 }  // namespace across
 
 void EncodeBody(const PreparePart& part, Writer* out) {
-  EncodeField(part.terms, out);
+  EncodeField(part.spec, out);
   EncodeBody(*part.request, out);
   EncodeField(part.unchanged, out);
 }
 
 void DecodeBody(BodyReader* in, PreparePart* part) {
   auto request = std::make_shared<TxnRequest>();
-  DecodeField(in, &part->terms);
+  DecodeField(in, &part->spec);
   DecodeBody(in, request.get());
   DecodeField(in, &part->unchanged);
   part->request = std::move(request);
@@ -91,10 +91,10 @@ Result<PartReply> Execute(const ForgetOutcomes& forget, const Execution& run) {
 }
 
 Result<PartReply> Execute(const SetGate& gate, const Execution& run) {
-  across::Claims& claims = run.state.participant->claims();
+  across::Reservations& reservations = run.state.participant->reservations();
   if (gate.closed_ms != 0) {
-    RETURN_IF_ERROR(claims.Close(gate.id, run.now_ns(), gate.closed_ms));
-  } else if (!claims.Open(gate.id)) {
+    RETURN_IF_ERROR(reservations.Close(gate.id, run.now_ns(), gate.closed_ms));
+  } else if (!reservations.Open(gate.id)) {
     return Status(StatusCode::kAborted, "quorate: it took too long: transactions have gone on meanwhile");
   }
   return PartReply{};

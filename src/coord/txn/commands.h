@@ -22,7 +22,7 @@ struct Unchanged {
 };
 
 struct PreparePart {  // answers a Vote
-  std::string terms;
+  std::string spec;
   std::shared_ptr<const TxnRequest> request = {};  // never null where it is encoded or executed
   std::vector<Unchanged> unchanged = {};
 };

@@ -36,8 +36,8 @@ class CostedSpace {
 
   void Apply(CommandBody body) { EXPECT_EQ(machine.Apply(std::move(body)).status.message(), ""); }
   void Prepare(std::uint64_t number, TxnRequest request) {
-    const Terms terms{AttemptOf(number), Way::kVotes, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
-    Apply(PreparePart{Encode(terms), std::make_shared<const TxnRequest>(std::move(request))});
+    const AttemptSpec spec{AttemptOf(number), CommitMode::kVotes, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
+    Apply(PreparePart{Encode(spec), std::make_shared<const TxnRequest>(std::move(request))});
   }
   void Settle(std::uint64_t attempts, Move move) {
     std::vector<Step> steps;

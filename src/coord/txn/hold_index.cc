@@ -20,11 +20,11 @@ std::string_view LaterEnd(std::string_view end, std::string_view other_end) {
   return end == kOpen || other_end == kOpen ? kOpen : std::max(end, other_end);
 }
 
-HoldIndex::MergedHolds HoldIndex::Merge(const Holds& holds, bool with_single_keys) {
-  MergedHolds merged;
-  for (const Hold& hold : holds) {
-    if (hold.end.empty() ? with_single_keys : Covers(hold.key, hold.end, hold.key)) {
-      (hold.alone ? merged.alone : merged.shared).push_back({hold.of, hold.key, hold.end});
+IntentLockIndex::MergedLocks IntentLockIndex::Merge(const IntentLocks& locks, bool with_single_keys) {
+  MergedLocks merged;
+  for (const IntentLock& lock : locks) {
+    if (lock.end.empty() ? with_single_keys : Covers(lock.key, lock.end, lock.key)) {
+      (lock.alone ? merged.alone : merged.shared).push_back({lock.of, lock.key, lock.end});
     }
   }
   SortAndJoin(&merged.shared);
@@ -32,7 +32,7 @@ HoldIndex::MergedHolds HoldIndex::Merge(const Holds& holds, bool with_single_key
   return merged;
 }
 
-void HoldIndex::SortAndJoin(Spans* spans) {
+void IntentLockIndex::SortAndJoin(Spans* spans) {
   std::ranges::sort(*spans);
   std::size_t kept = 0;
   for (const Span next : *spans) {
@@ -46,7 +46,7 @@ void HoldIndex::SortAndJoin(Spans* spans) {
   spans->resize(kept);
 }
 
-bool HoldIndex::Intersect(const Spans& some, const Spans& others) {
+bool IntentLockIndex::Intersect(const Spans& some, const Spans& others) {
   const auto [few, many] = some.size() < others.size() ? std::pair(&some, &others) : std::pair(&others, &some);
   return std::ranges::any_of(*few, [many = many](const Span& one) {
     const auto meets = [&one](const Span& other) {
@@ -57,23 +57,23 @@ bool HoldIndex::Intersect(const Spans& some, const Spans& others) {
   });
 }
 
-void HoldIndex::Add(const AttemptId& owner, const Holds& holds) {
-  for (const Hold& hold : holds) {
-    if (hold.end.empty()) singles_.insert({hold.of, hold.key, hold.alone, owner});
+void IntentLockIndex::Add(const AttemptId& owner, const IntentLocks& locks) {
+  for (const IntentLock& lock : locks) {
+    if (lock.end.empty()) singles_.insert({lock.of, lock.key, lock.alone, owner});
   }
-  MergedHolds ranges = Merge(holds, /*with_single_keys=*/false);
+  MergedLocks ranges = Merge(locks, /*with_single_keys=*/false);
   if (!ranges.shared.empty() || !ranges.alone.empty()) ranges_[owner] = std::move(ranges);
 }
 
-void HoldIndex::Remove(const AttemptId& owner, const Holds& holds) {
-  for (const Hold& hold : holds) {
-    if (hold.end.empty()) singles_.erase(Entry{hold.of, hold.key, hold.alone, owner});
+void IntentLockIndex::Remove(const AttemptId& owner, const IntentLocks& locks) {
+  for (const IntentLock& lock : locks) {
+    if (lock.end.empty()) singles_.erase(Entry{lock.of, lock.key, lock.alone, owner});
   }
   ranges_.erase(owner);
 }
 
-std::vector<AttemptId> HoldIndex::AtOddsWith(const Holds& wanted) const {
-  const MergedHolds merged = Merge(wanted, /*with_single_keys=*/true);
+std::vector<AttemptId> IntentLockIndex::AtOddsWith(const IntentLocks& wanted) const {
+  const MergedLocks merged = Merge(wanted, /*with_single_keys=*/true);
   std::vector<AttemptId> owners;
   for (const bool alone : {false, true}) {
     for (const Span& span : alone ? merged.alone : merged.shared) {

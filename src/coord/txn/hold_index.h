@@ -21,37 +21,37 @@ bool Overlap(std::string_view key, std::string_view end, std::string_view other_
 // Returns the end of the union of two ranges that overlap.
 std::string_view LaterEnd(std::string_view end, std::string_view other_end);
 
-class HoldIndex {
+class IntentLockIndex {
  public:
   // `holds` are all that the owner has. They stay where they are until they are removed.
-  void Add(const AttemptId& owner, const Holds& holds);
-  void Remove(const AttemptId& owner, const Holds& holds);
-  std::vector<AttemptId> AtOddsWith(const Holds& wanted) const;  // ascending, each once
+  void Add(const AttemptId& owner, const IntentLocks& locks);
+  void Remove(const AttemptId& owner, const IntentLocks& locks);
+  std::vector<AttemptId> AtOddsWith(const IntentLocks& wanted) const;  // ascending, each once
 
  private:
   struct Entry {
-    Hold::Of of;
+    IntentLock::Of of;
     std::string_view key;
     bool alone = false;
     AttemptId owner = {};
     auto operator<=>(const Entry&) const = default;
   };
   struct Span {
-    Hold::Of of;
+    IntentLock::Of of;
     std::string_view key, end;  // as in RangeRequest
     auto operator<=>(const Span&) const = default;
   };
   using Spans = std::vector<Span>;  // sorted, disjoint and not empty
-  struct MergedHolds {
+  struct MergedLocks {
     Spans shared, alone;
   };
 
-  static MergedHolds Merge(const Holds& holds, bool with_single_keys);
+  static MergedLocks Merge(const IntentLocks& locks, bool with_single_keys);
   static void SortAndJoin(Spans* spans);
   static bool Intersect(const Spans& some, const Spans& others);
 
   absl::btree_set<Entry> singles_;
-  std::map<AttemptId, MergedHolds> ranges_;
+  std::map<AttemptId, MergedLocks> ranges_;
 };
 
 }  // namespace quorate::coord::across

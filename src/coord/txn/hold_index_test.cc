@@ -10,31 +10,31 @@
 namespace quorate::coord::across {
 namespace {
 
-Holds DrawHolds() {
+IntentLocks RandomLocks() {
   const auto key = [] {
     return std::string(1, *rc::gen::inRange('a', 'k')) + std::string(*rc::gen::inRange(0, 2), '\0');
   };
-  Holds holds(*rc::gen::inRange(0, 6));
-  for (Hold& hold : holds) {
+  IntentLocks locks(*rc::gen::inRange(0, 6));
+  for (IntentLock& lock : locks) {
     const int shape = *rc::gen::inRange(0, 10);
-    hold = {shape == 0 ? Hold::Of::kLock : Hold::Of::kKeys, *rc::gen::inRange(0, 3) == 0, key(),
+    lock = {shape == 0 ? IntentLock::Of::kLock : IntentLock::Of::kKeys, *rc::gen::inRange(0, 3) == 0, key(),
             shape < 5   ? ""
             : shape < 9 ? key()
                         : std::string(1, '\0')};
   }
-  return holds;
+  return locks;
 }
 
 TEST(HoldIndexTest, FindsTheOwnersThatComparingEveryPairFinds) {
   const auto property = [] {
-    std::vector<Holds> owners{DrawHolds(), DrawHolds(), DrawHolds(), DrawHolds()};
-    HoldIndex index;
+    std::vector<IntentLocks> owners{RandomLocks(), RandomLocks(), RandomLocks(), RandomLocks()};
+    IntentLockIndex index;
     for (std::uint64_t owner = 0; owner < owners.size(); ++owner) index.Add({.number = owner}, owners[owner]);
     index.Remove({.number = 0}, owners[0]);
     for (int round = 0; round < 10; ++round) {
-      const Holds wanted = DrawHolds();
-      const auto conflicts = [&wanted](const Hold& held) {
-        return std::ranges::any_of(wanted, [&held](const Hold& one) {
+      const IntentLocks wanted = RandomLocks();
+      const auto conflicts = [&wanted](const IntentLock& held) {
+        return std::ranges::any_of(wanted, [&held](const IntentLock& one) {
           return one.of == held.of && (one.alone || held.alone) && Overlap(one.key, one.end, held.key, held.end);
         });
       };

@@ -31,17 +31,17 @@ bool Intents::Load(std::string_view key, std::string_view row) {
     return mark && key == MarkKey(mark->node) && marks_.emplace(mark->node, *mark).second;
   }
   std::optional<Intent> intent = Decode<Intent>(row);
-  if (!intent || key != IntentKey(intent->terms.attempt)) return false;
-  Kept& kept = all_[intent->terms.attempt];
+  if (!intent || key != IntentKey(intent->spec.attempt)) return false;
+  Kept& kept = all_[intent->spec.attempt];
   kept = {*std::move(intent), Bytes::Copy(row)};
   Index(kept);
-  if (QUORATE_BUG(across_holds_lost_at_a_start)) held_.Remove(kept.terms.attempt, kept.holds);
+  if (QUORATE_BUG(across_holds_lost_at_a_start)) lock_index_.Remove(kept.spec.attempt, kept.locks);
   return true;
 }
 
 void Intents::Put(Intent intent) {
   Bytes row(Encode(intent));
-  const auto [place, fresh] = all_.try_emplace(intent.terms.attempt);
+  const auto [place, fresh] = all_.try_emplace(intent.spec.attempt);
   Kept& kept = place->second;
   if (fresh) {
     tables_.Insert(store::Table::kIntent, IntentKey(place->first), row);
@@ -71,14 +71,14 @@ void Intents::Forget(AttemptId attempt) {
 }
 
 void Intents::Index(const Kept& kept) {
-  held_.Add(kept.terms.attempt, kept.holds);
-  if (kept.standing.stage == Stage::kPrepared) ++prepared_;
+  lock_index_.Add(kept.spec.attempt, kept.locks);
+  if (kept.state.stage == Stage::kPrepared) ++prepared_;
   bytes_ += kept.row.size();
 }
 
 void Intents::Unindex(const Kept& kept) {
-  held_.Remove(kept.terms.attempt, kept.holds);
-  if (kept.standing.stage == Stage::kPrepared) --prepared_;
+  lock_index_.Remove(kept.spec.attempt, kept.locks);
+  if (kept.state.stage == Stage::kPrepared) --prepared_;
   bytes_ -= kept.row.size();
 }
 
@@ -88,12 +88,12 @@ const Intent* Intents::Find(const AttemptId& attempt) const {
 }
 
 const Intent* Intents::HolderOf(const std::string& id) const {
-  const std::vector<AttemptId> holders = held_.AtOddsWith({{Hold::Of::kId, true, id}});
+  const std::vector<AttemptId> holders = lock_index_.AtOddsWith({{IntentLock::Of::kId, true, id}});
   return holders.empty() ? nullptr : Find(holders.front());
 }
 
-Standing Intents::StandingOf(const AttemptId& attempt) const {
-  if (const Intent* intent = Find(attempt)) return intent->standing;
+ParticipantState Intents::StateOf(const AttemptId& attempt) const {
+  if (const Intent* intent = Find(attempt)) return intent->state;
   const auto mark = marks_.find(attempt.node);
   return {mark != marks_.end() && attempt <= mark->second ? Stage::kForgotten : Stage::kUnheard};
 }

@@ -33,9 +33,9 @@ class Intents {
 
   const Intent* Find(const AttemptId& attempt) const;
   const Intent* HolderOf(const std::string& id) const;
-  Standing StandingOf(const AttemptId& attempt) const;
+  ParticipantState StateOf(const AttemptId& attempt) const;
   const std::map<AttemptId, Kept>& all() const { return all_; }
-  const HoldIndex& held() const { return held_; }
+  const IntentLockIndex& lock_index() const { return lock_index_; }
   std::size_t prepared() const { return prepared_; }
   bool full() const;
 
@@ -46,7 +46,7 @@ class Intents {
   Tables& tables_;
   std::map<AttemptId, Kept> all_;
   std::map<ReplicaId, AttemptId> marks_;
-  HoldIndex held_;
+  IntentLockIndex lock_index_;
   std::size_t prepared_ = 0;
   std::uint64_t bytes_ = 0;
 };

@@ -9,38 +9,38 @@ template <>
 inline constexpr auto kFields<across::AttemptId> =
     std::tuple(&across::AttemptId::node, &across::AttemptId::incarnation, &across::AttemptId::number);
 template <>
-inline constexpr auto kFields<across::Standing> =
-    std::tuple(&across::Standing::stage, &across::Standing::compares_hold, &across::Standing::can_first,
-               &across::Standing::can_second, &across::Standing::sealed, &across::Standing::lost);
+inline constexpr auto kFields<across::ParticipantState> =
+    std::tuple(&across::ParticipantState::stage, &across::ParticipantState::compares_hold, &across::ParticipantState::can_first,
+               &across::ParticipantState::can_second, &across::ParticipantState::sealed, &across::ParticipantState::lost);
 template <>
 inline constexpr auto kFields<across::Move> =
     std::tuple(&across::Move::verb, &across::Move::outcome, &across::Move::lost);
 template <>
-inline constexpr auto kFields<across::Terms> = std::tuple(
-    &across::Terms::attempt, &across::Terms::way, &across::Terms::groups, &across::Terms::id, &across::Terms::made_ms,
-    &across::Terms::digest, &across::Terms::patient, &across::Terms::compares_failed);
+inline constexpr auto kFields<across::AttemptSpec> = std::tuple(
+    &across::AttemptSpec::attempt, &across::AttemptSpec::mode, &across::AttemptSpec::groups, &across::AttemptSpec::id, &across::AttemptSpec::made_ms,
+    &across::AttemptSpec::digest, &across::AttemptSpec::patient, &across::AttemptSpec::compares_failed);
 template <>
 inline constexpr auto kFields<across::BranchAnswer> =
     std::tuple(&across::BranchAnswer::code, &across::BranchAnswer::refusal, &across::BranchAnswer::responses);
 template <>
 inline constexpr auto kFields<across::Vote> =
-    std::tuple(&across::Vote::standing, &across::Vote::repeated, &across::Vote::unchanged, &across::Vote::revision,
+    std::tuple(&across::Vote::state, &across::Vote::repeated, &across::Vote::unchanged, &across::Vote::revision,
                &across::Vote::first, &across::Vote::second);
 template <>
 inline constexpr auto kFields<across::Step> =
     std::tuple(&across::Step::attempt, &across::Step::move, &across::Step::record);
 template <>
-inline constexpr auto kFields<across::Settled> = std::tuple(&across::Settled::standing, &across::Settled::revision);
+inline constexpr auto kFields<across::Settled> = std::tuple(&across::Settled::state, &across::Settled::revision);
 template <>
-inline constexpr auto kFields<across::Hold> =
-    std::tuple(&across::Hold::of, &across::Hold::alone, &across::Hold::key, &across::Hold::end);
+inline constexpr auto kFields<across::IntentLock> =
+    std::tuple(&across::IntentLock::of, &across::IntentLock::alone, &across::IntentLock::key, &across::IntentLock::end);
 template <>
 inline constexpr auto kFields<across::Question> = std::tuple(&across::Question::part, &across::Question::since);
 template <>
 inline constexpr auto kFields<across::Precheck> = std::tuple(&across::Precheck::part);
 template <>
-inline constexpr auto kFields<across::Held> =
-    std::tuple(&across::Held::terms, &across::Held::since_ms, &across::Held::keys);
+inline constexpr auto kFields<across::PreparedPartInfo> =
+    std::tuple(&across::PreparedPartInfo::spec, &across::PreparedPartInfo::since_ms, &across::PreparedPartInfo::keys);
 template <>
 inline constexpr auto kFields<across::TurnedAway> = std::tuple(&across::TurnedAway::by, &across::TurnedAway::command);
 template <>
@@ -50,11 +50,11 @@ template <>
 inline constexpr auto kFields<across::Branch> = std::tuple(&across::Branch::changes, &across::Branch::responses);
 template <>
 inline constexpr auto kFields<across::Intent> =
-    std::tuple(&across::Intent::terms, &across::Intent::standing, &across::Intent::index, &across::Intent::since_ms,
-               &across::Intent::revision, &across::Intent::holds, &across::Intent::first, &across::Intent::second);
+    std::tuple(&across::Intent::spec, &across::Intent::state, &across::Intent::index, &across::Intent::since_ms,
+               &across::Intent::revision, &across::Intent::locks, &across::Intent::first, &across::Intent::second);
 template <>
-inline constexpr auto kFields<across::Claim> =
-    std::tuple(&across::Claim::serial, &across::Claim::from_ns, &across::Claim::until_ns, &across::Claim::holds);
+inline constexpr auto kFields<across::Reservation> =
+    std::tuple(&across::Reservation::serial, &across::Reservation::from_ns, &across::Reservation::until_ns, &across::Reservation::locks);
 template <>
 inline constexpr auto kFields<across::KeptOutcome> =
     std::tuple(&across::KeptOutcome::digest, &across::KeptOutcome::succeeded, &across::KeptOutcome::compares_hold,
@@ -83,21 +83,21 @@ std::optional<Message> Codec<Message>::Decode(std::string_view bytes) {
 }
 
 template struct Codec<AttemptId>;
-template struct Codec<Terms>;
+template struct Codec<AttemptSpec>;
 template struct Codec<Vote>;
 template struct Codec<std::vector<Step>>;
 template struct Codec<std::vector<Settled>>;
 template struct Codec<Question>;
 template struct Codec<Precheck>;
-template struct Codec<std::vector<Held>>;
+template struct Codec<std::vector<PreparedPartInfo>>;
 template struct Codec<TurnedAway>;
 template struct Codec<Intent>;
-template struct Codec<Claim>;
+template struct Codec<Reservation>;
 template struct Codec<KeptOutcome>;
 template struct Codec<OutcomeBounds>;
 
-std::size_t FirstPlaceOf(const Terms& terms, bool default_last) {
-  return default_last && terms.groups.size() > 1 && terms.groups.front() == kSystemGroup ? 1 : 0;
+std::size_t FirstPlaceOf(const AttemptSpec& spec, bool default_last) {
+  return default_last && spec.groups.size() > 1 && spec.groups.front() == kSystemGroup ? 1 : 0;
 }
 
 }  // namespace across

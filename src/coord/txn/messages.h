@@ -26,16 +26,16 @@ struct AttemptId {
 };
 
 // What decides.
-enum class Way : std::uint8_t {
+enum class CommitMode : std::uint8_t {
   kAlone = 1,    // there is no other space: it runs at once
   kVotes = 2,    // the votes themselves
   kClassic = 3,  // what the first space logs
   kRecord = 4,   // a record of the ledger (txn/sql/ledger.h)
 };
 
-struct Terms {
+struct AttemptSpec {
   AttemptId attempt = {};
-  Way way = Way::kVotes;
+  CommitMode mode = CommitMode::kVotes;
   std::vector<GroupId> groups = {};  // ascending
   std::string id = {};               // the client's
   std::uint64_t made_ms = 0;         // of the id; 0: no outcome is kept
@@ -49,7 +49,7 @@ struct Terms {
 inline constexpr std::uint32_t kDefaultLastLevel = 11;
 
 // Returns the index in `terms.groups` of the space that a patient attempt prepares first.
-std::size_t FirstPlaceOf(const Terms& terms, bool default_last);
+std::size_t FirstPlaceOf(const AttemptSpec& spec, bool default_last);
 
 struct BranchAnswer {
   std::uint32_t code = 0;  // a StatusCode: it cannot run
@@ -57,7 +57,7 @@ struct BranchAnswer {
   std::string responses = {};  // EncodeResponses; empty: they were not kept
 };
 struct Vote {
-  Standing standing = {};  // committed: it was alone, or is a repeat
+  ParticipantState state = {};  // committed: it was alone, or is a repeat
   bool repeated = false;
   bool unchanged = false;  // of a Question with `since`; nothing else is said then
   Revision revision = 0;
@@ -70,18 +70,18 @@ struct Step {
   std::string record = {};  // in the place of the attempt: the id of a part that a record decides
 };
 struct Settled {
-  Standing standing;
+  ParticipantState state;
   Revision revision = 0;  // of a committed part
 };
 
-struct Hold {
+struct IntentLock {
   enum class Of : std::uint8_t { kKeys = 1, kLock = 2, kSession = 3, kId = 4 };
   Of of = Of::kKeys;
   bool alone = false;
   std::string key;
   std::string end = {};  // as in RangeRequest
 };
-using Holds = std::vector<Hold>;
+using IntentLocks = std::vector<IntentLock>;
 
 // Of a part that only reads, for a Vote. Without a part, for the oldest of what is Held; with any `since` that is told
 // once all have ended that hold keys for writing now.
@@ -94,10 +94,10 @@ struct Question {
 struct Precheck {
   std::string part;  // a PreparePart
 };
-struct Held {
-  Terms terms;
+struct PreparedPartInfo {
+  AttemptSpec spec;
   std::int64_t since_ms = 0;
-  Holds keys = {};
+  IntentLocks keys = {};
 };
 
 // The body of a command's outcome when it was refused for what is held, and may wait: so nobody keeps a copy before.
@@ -119,19 +119,19 @@ struct Branch {
   std::string responses = {};
 };
 struct Intent {
-  Terms terms = {};
-  Standing standing = {};
+  AttemptSpec spec = {};
+  ParticipantState state = {};
   LogIndex index = {};  // of the entry that made it
   std::int64_t since_ms = 0;
   Revision revision = 0;  // once it is committed
   // While it is prepared:
-  Holds holds = {};
+  IntentLocks locks = {};
   Branch first = {}, second = {};
 };
-struct Claim {
+struct Reservation {
   std::uint64_t serial = 0;
   std::uint64_t from_ns = 0, until_ns = 0;  // cluster time
-  Holds holds = {};
+  IntentLocks locks = {};
 };
 struct KeptOutcome {
   std::uint64_t digest = 0;

@@ -12,15 +12,15 @@ struct Needs {
   void Add(const std::vector<Compare>& compares) {
     for (const Compare& compare : compares) {
       const std::optional<std::string_view> lock = state.fencing.LockOf(compare.key, compare.end);
-      all.push_back(lock ? Hold{Hold::Of::kLock, false, std::string(*lock)}
-                         : Hold{Hold::Of::kKeys, false, compare.key, compare.end});
+      all.push_back(lock ? IntentLock{IntentLock::Of::kLock, false, std::string(*lock)}
+                         : IntentLock{IntentLock::Of::kKeys, false, compare.key, compare.end});
     }
   }
-  void Add(const RangeRequest& range) { all.push_back({Hold::Of::kKeys, false, range.key, range.end}); }
-  void Add(const DeleteRangeRequest& erase) { all.push_back({Hold::Of::kKeys, true, erase.key, erase.end}); }
+  void Add(const RangeRequest& range) { all.push_back({IntentLock::Of::kKeys, false, range.key, range.end}); }
+  void Add(const DeleteRangeRequest& erase) { all.push_back({IntentLock::Of::kKeys, true, erase.key, erase.end}); }
   void Add(const PutRequest& put) {
-    all.push_back({Hold::Of::kKeys, true, put.key});
-    if (put.lease != 0) all.push_back({Hold::Of::kSession, false, std::to_string(put.lease)});
+    all.push_back({IntentLock::Of::kKeys, true, put.key});
+    if (put.lease != 0) all.push_back({IntentLock::Of::kSession, false, std::to_string(put.lease)});
   }
   void Add(const std::shared_ptr<const TxnRequest>& nested) {
     if (nested != nullptr) Add(*nested);
@@ -35,7 +35,7 @@ struct Needs {
   }
 
   const State& state;
-  Holds all = {};
+  IntentLocks all = {};
 };
 
 // The lock whose holders it may change; null: none.
@@ -49,8 +49,8 @@ const std::string* LockChangedBy(const State& state, const CommandBody& body) {
 }
 
 // A session that was opened for a ticket ends with it, and so do its keys.
-Holds NeedsOfLock(const State& state, const std::string& name) {
-  Holds all{{Hold::Of::kLock, true, name}};
+IntentLocks NeedsOfLock(const State& state, const std::string& name) {
+  IntentLocks all{{IntentLock::Of::kLock, true, name}};
   const Locks::Lock* lock = state.locks.FindLock(name);
   if (lock == nullptr) return all;
   for (const TicketId id : lock->holders) {
@@ -62,14 +62,14 @@ Holds NeedsOfLock(const State& state, const std::string& name) {
 
 }  // namespace
 
-Holds NeedsOf(const State& state, const CommandBody& plain) {
+IntentLocks NeedsOf(const State& state, const CommandBody& plain) {
   if (const auto* txn = std::get_if<TxnRequest>(&plain)) return NeedsOf(state, *txn);
   if (const auto* revoke = std::get_if<LeaseRevokeRequest>(&plain)) return NeedsOfEnding(state, revoke->id);
   if (const auto* close = std::get_if<CloseSessionRequest>(&plain)) {
     return NeedsOfEnding(state, static_cast<std::int64_t>(close->id.value));
   }
   if (const auto* guard = std::get_if<AddGuard>(&plain)) {
-    return {{Hold::Of::kKeys, false, guard->prefix, PrefixEnd(guard->prefix)}};
+    return {{IntentLock::Of::kKeys, false, guard->prefix, PrefixEnd(guard->prefix)}};
   }
   if (const std::string* lock = LockChangedBy(state, plain)) return NeedsOfLock(state, *lock);
   Needs needs{state};
@@ -78,33 +78,33 @@ Holds NeedsOf(const State& state, const CommandBody& plain) {
   return std::move(needs.all);
 }
 
-Holds NeedsOf(const State& state, const TxnRequest& txn) {
+IntentLocks NeedsOf(const State& state, const TxnRequest& txn) {
   Needs needs{state};
   needs.Add(txn);
   return std::move(needs.all);
 }
 
-Holds NeedsOfEnding(const State& state, std::int64_t session) {
-  Holds all{{Hold::Of::kSession, true, std::to_string(session)}};
+IntentLocks NeedsOfEnding(const State& state, std::int64_t session) {
+  IntentLocks all{{IntentLock::Of::kSession, true, std::to_string(session)}};
   for (const std::string_view key : state.sessions.KeysOf(session))
-    all.push_back({Hold::Of::kKeys, true, std::string(key)});
+    all.push_back({IntentLock::Of::kKeys, true, std::string(key)});
   for (const Ticket* ticket : state.locks.OfSession(session)) {
-    if (ticket->token != 0) all.push_back({Hold::Of::kLock, true, ticket->lock});
+    if (ticket->token != 0) all.push_back({IntentLock::Of::kLock, true, ticket->lock});
   }
   return all;
 }
 
-Holds NeedsOf(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed) {
+IntentLocks NeedsOf(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed) {
   const TxnRequest& request = *part.request;
   Needs needs{state};
   needs.all.reserve(request.compares.size() + part.unchanged.size() + request.success.size() + 1);
   needs.Add(request.compares);
-  for (const Unchanged& range : part.unchanged) needs.all.push_back({Hold::Of::kKeys, false, range.key, range.end});
+  for (const Unchanged& range : part.unchanged) needs.all.push_back({IntentLock::Of::kKeys, false, range.key, range.end});
   if (may_succeed) needs.Add(request.success);
   needs.Add(request.failure);
   for (const Fence& fence : fences) {
     if (const Ticket* holder = state.locks.FindHolder(fence.granted))
-      needs.all.push_back({Hold::Of::kLock, false, holder->lock});
+      needs.all.push_back({IntentLock::Of::kLock, false, holder->lock});
   }
   return std::move(needs.all);
 }

@@ -12,10 +12,10 @@
 
 namespace quorate::coord::across {
 
-Holds NeedsOf(const State& state, const CommandBody& plain);
-Holds NeedsOf(const State& state, const TxnRequest& txn);
-Holds NeedsOfEnding(const State& state, std::int64_t session);
+IntentLocks NeedsOf(const State& state, const CommandBody& plain);
+IntentLocks NeedsOf(const State& state, const TxnRequest& txn);
+IntentLocks NeedsOfEnding(const State& state, std::int64_t session);
 // `may_succeed`: else it needs nothing for `success`.
-Holds NeedsOf(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed);
+IntentLocks NeedsOf(const State& state, const PreparePart& part, const std::vector<Fence>& fences, bool may_succeed);
 
 }  // namespace quorate::coord::across

@@ -42,8 +42,8 @@ Outcomes::Outcomes(Tables& tables, store::WriteBuffer& buffer) : tables_(tables)
   });
 }
 
-Outcomes::RowName Outcomes::NameOf(const Terms& terms) {
-  return {terms.made_ms, OutcomeKey(terms.made_ms, terms.id)};
+Outcomes::RowName Outcomes::NameOf(const AttemptSpec& spec) {
+  return {spec.made_ms, OutcomeKey(spec.made_ms, spec.id)};
 }
 
 // As much as Forget may take, and one row more.
@@ -68,9 +68,9 @@ bool Outcomes::IsCold(const RowName& name) const {
   return name.key <= cold_ && name.key > bounds_.forgotten && !recent_.contains(name);
 }
 
-bool Outcomes::CanFind(const Terms& terms, const Loaded& loaded) {
-  const RowName name = NameOf(terms);
-  return terms.made_ms == 0 || !IsCold(name) || Has({name.key, true}, loaded);
+bool Outcomes::CanFind(const AttemptSpec& spec, const Loaded& loaded) {
+  const RowName name = NameOf(spec);
+  return spec.made_ms == 0 || !IsCold(name) || Has({name.key, true}, loaded);
 }
 
 bool Outcomes::CanForget(const Loaded& loaded) {
@@ -116,23 +116,23 @@ Outcomes::Rows Outcomes::InEngine(const Span& span) const {
   return rows;
 }
 
-Result<std::optional<KeptOutcome>> Outcomes::Find(const Terms& terms) const {
-  if (terms.made_ms == 0) return std::optional<KeptOutcome>();
-  const RowName name = NameOf(terms);
+Result<std::optional<KeptOutcome>> Outcomes::Find(const AttemptSpec& spec) const {
+  if (spec.made_ms == 0) return std::optional<KeptOutcome>();
+  const RowName name = NameOf(spec);
   const std::string& key = name.key;
-  if (key <= bounds_.forgotten) return errors::TransactionExpired(terms.id);
+  if (key <= bounds_.forgotten) return errors::TransactionExpired(spec.id);
   Bytes row;
   if (const auto found = recent_.find(name); found != recent_.end()) row = found->second.row;
   if (IsCold(name)) row = InEngine({key, true})[key];
   if (row.empty()) return std::optional<KeptOutcome>();
   std::optional<KeptOutcome> kept = Decode<KeptOutcome>(row.view());
-  if (!kept) return Status::DataLoss("quorate: the outcome of transaction " + terms.id + " is damaged");
-  if (kept->digest != terms.digest) return errors::IdUsedOtherwise(terms.id);
+  if (!kept) return Status::DataLoss("quorate: the outcome of transaction " + spec.id + " is damaged");
+  if (kept->digest != spec.digest) return errors::IdUsedOtherwise(spec.id);
   return kept;
 }
 
-void Outcomes::WhetherKnown(const Terms& terms, std::function<void(bool)> done) const {
-  RowName name = NameOf(terms);
+void Outcomes::WhetherKnown(const AttemptSpec& spec, std::function<void(bool)> done) const {
+  RowName name = NameOf(spec);
   if (!IsCold(name)) return done(name.key <= bounds_.forgotten || recent_.contains(name));
   const auto absent = std::make_shared<bool>();
   const auto look = [key = std::move(name.key), absent](const store::EngineView& view) {
@@ -143,17 +143,17 @@ void Outcomes::WhetherKnown(const Terms& terms, std::function<void(bool)> done) 
   buffer_.engine().Read(nullptr, look, [absent, done = std::move(done)](const Status&) { done(!*absent); });
 }
 
-void Outcomes::Add(const Terms& terms, const KeptOutcome& outcome) {
-  RowName name = NameOf(terms);
-  if (terms.made_ms == 0 || name.key <= bounds_.forgotten) return;
+void Outcomes::Add(const AttemptSpec& spec, const KeptOutcome& outcome) {
+  RowName name = NameOf(spec);
+  if (spec.made_ms == 0 || name.key <= bounds_.forgotten) return;
   if (evicted_at_ != buffer_.flushed()) Evict(kWeightMax);
   Bytes row(Encode(outcome));
   bytes_ += name.key.size() + row.size();
   tables_.Insert(store::Table::kDedup, name.key, row);
   recent_.emplace_hint(recent_.end(), std::move(name), Recent{std::move(row), buffer_.applied().Next()});
-  if (terms.made_ms > bounds_.newest_ms) Set({bounds_.forgotten, bounds_.oldest_ms, terms.made_ms + kNewestStepMs});
-  if (bounds_.oldest_ms == 0 || terms.made_ms < bounds_.oldest_ms)
-    Set({bounds_.forgotten, terms.made_ms, bounds_.newest_ms});
+  if (spec.made_ms > bounds_.newest_ms) Set({bounds_.forgotten, bounds_.oldest_ms, spec.made_ms + kNewestStepMs});
+  if (bounds_.oldest_ms == 0 || spec.made_ms < bounds_.oldest_ms)
+    Set({bounds_.forgotten, spec.made_ms, bounds_.newest_ms});
 }
 
 // What was read for the next entry may be of before the last flush, and is whole only together with memory.

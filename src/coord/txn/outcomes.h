@@ -30,17 +30,17 @@ class Outcomes {
   Outcomes(Tables& tables, store::WriteBuffer& buffer);  // walks all rows, for their size
 
   // Whether the next entry's Find, or Forget, has all that it needs. If not, that is read. Without these they block.
-  bool CanFind(const Terms& terms, const Loaded& loaded);
+  bool CanFind(const AttemptSpec& spec, const Loaded& loaded);
   bool CanForget(const Loaded& loaded);
 
-  Result<std::optional<KeptOutcome>> Find(const Terms& terms) const;
-  void Add(const Terms& terms, const KeptOutcome& outcome);  // REQUIRES that there is none
+  Result<std::optional<KeptOutcome>> Find(const AttemptSpec& spec) const;
+  void Add(const AttemptSpec& spec, const KeptOutcome& outcome);  // REQUIRES that there is none
   void Forget(std::uint64_t before_ms);
   std::uint64_t oldest_ms() const { return bounds_.oldest_ms; }  // 0: there are none
   std::uint64_t bytes() const { return bytes_; }                 // of the rows
 
   // Between entries. Neither changes what an entry finds.
-  void WhetherKnown(const Terms& terms, std::function<void(bool)> done) const;  // perhaps from inside; in doubt, true
+  void WhetherKnown(const AttemptSpec& spec, std::function<void(bool)> done) const;  // perhaps from inside; in doubt, true
   void Shed() const;                                                            // what the engine has leaves memory
 
  private:
@@ -66,7 +66,7 @@ class Outcomes {
 
   static Status Scan(const store::EngineView& view, const Span& span, Rows* rows);
   Span Oldest() const;
-  static RowName NameOf(const Terms& terms);
+  static RowName NameOf(const AttemptSpec& spec);
   bool IsCold(const RowName& name) const;
   bool WasRead() const { return read_ && read_->done && read_->after == buffer_.applied(); }
   bool IsComplete(const Rows& oldest) const;

@@ -10,26 +10,26 @@
 namespace quorate::coord::across {
 namespace {
 
-std::string ClaimNameOf(const Terms& terms) {
-  return "t" + terms.id;
+std::string ReservationNameOf(const AttemptSpec& spec) {
+  return "t" + spec.id;
 }
 
 // A plain command has no name. Who is taken for another at worst loses a turn.
-std::string ClaimNameOf(const Holds& needs) {
+std::string ReservationNameOf(const IntentLocks& needs) {
   return "p" + std::to_string(ExtendCrc32c(Crc32c(needs.front().key), needs.front().end));
 }
 
-std::optional<Terms> TermsIn(const CommandBody& body) {
+std::optional<AttemptSpec> DecodeSpecOf(const CommandBody& body) {
   const auto* part = std::get_if<PreparePart>(&body);
-  return part == nullptr ? std::nullopt : Decode<Terms>(part->terms);
+  return part == nullptr ? std::nullopt : Decode<AttemptSpec>(part->spec);
 }
 
 }  // namespace
 
 Participant::Participant(State& state)
-    : state_(state), intents_(state.tables), claims_(state.tables), outcomes_(state.tables, *state.buffer) {
+    : state_(state), intents_(state.tables), reservations_(state.tables), outcomes_(state.tables, *state.buffer) {
   state.tables.Scan(store::Table::kIntent, [&](std::string_view key, std::string_view row) {
-    if (!claims_.Load(key, row) && !intents_.Load(key, row)) state.tables.Damaged("the table of transactions");
+    if (!reservations_.Load(key, row) && !intents_.Load(key, row)) state.tables.Damaged("the table of transactions");
   });
 }
 
@@ -39,89 +39,89 @@ std::uint64_t Participant::now_ns() const {
 
 bool Participant::CanExecute(const CommandBody& body, const Outcomes::Loaded& loaded) {
   if (std::holds_alternative<ForgetOutcomes>(body)) return outcomes_.CanForget(loaded);
-  const std::optional<Terms> terms = TermsIn(body);
-  return !terms || outcomes_.CanFind(*terms, loaded);
+  const std::optional<AttemptSpec> spec = DecodeSpecOf(body);
+  return !spec || outcomes_.CanFind(*spec, loaded);
 }
 
 bool Participant::IsRepeat(const CommandBody& body) const {
-  const std::optional<Terms> terms = TermsIn(body);
-  if (!terms) return false;
-  const Result<std::optional<KeptOutcome>> kept = outcomes_.Find(*terms);
-  return !kept.ok() || kept->has_value() || intents_.HolderOf(terms->id) != nullptr;
+  const std::optional<AttemptSpec> spec = DecodeSpecOf(body);
+  if (!spec) return false;
+  const Result<std::optional<KeptOutcome>> kept = outcomes_.Find(*spec);
+  return !kept.ok() || kept->has_value() || intents_.HolderOf(spec->id) != nullptr;
 }
 
 bool Participant::MeetsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const {
-  return outcomes_.bytes() >= quota_bytes && TermsIn(body).value_or(Terms()).made_ms != 0;
+  return outcomes_.bytes() >= quota_bytes && DecodeSpecOf(body).value_or(AttemptSpec()).made_ms != 0;
 }
 
 void Participant::WhetherRepeat(const CommandBody& body, std::function<void(bool)> done) const {
-  const Terms terms = TermsIn(body).value_or(Terms());
-  intents_.HolderOf(terms.id) != nullptr ? done(true) : outcomes_.WhetherKnown(terms, std::move(done));
+  const AttemptSpec spec = DecodeSpecOf(body).value_or(AttemptSpec());
+  intents_.HolderOf(spec.id) != nullptr ? done(true) : outcomes_.WhetherKnown(spec, std::move(done));
 }
 
 Status Participant::AdmitPlain(const CommandBody& body) {
-  claims_.DropLapsed(now_ns());
-  const Holds needs = NeedsOf(state_, body);
+  reservations_.DropLapsed(now_ns());
+  const IntentLocks needs = NeedsOf(state_, body);
   return needs.empty() || QUORATE_BUG(across_write_passes_hold) ? Status() : Admit(needs);
 }
 
-Status Participant::Admit(const Holds& needs) {
-  const std::vector<AttemptId> holders = intents_.held().AtOddsWith(needs);
+Status Participant::Admit(const IntentLocks& needs) {
+  const std::vector<AttemptId> holders = intents_.lock_index().AtOddsWith(needs);
   if (holders.empty()) {
-    if (!claims_.empty()) claims_.Drop(ClaimNameOf(needs));
+    if (!reservations_.empty()) reservations_.Drop(ReservationNameOf(needs));
     return {};
   }
-  claims_.Stake(ClaimNameOf(needs), needs, now_ns());
+  reservations_.Stake(ReservationNameOf(needs), needs, now_ns());
   obstacle_ = holders.back();
-  return HeldBy(holders.back());
+  return LockedError(holders.back());
 }
 
 bool Participant::AdmitExpiry(std::int64_t session) {
   return !state_.sessions.IsOverdue(session, now_ns()) || Admit(NeedsOfEnding(state_, session)).ok();
 }
 
-Status Participant::AdmitPart(const Terms& terms, const Holds& needs) {
+Status Participant::AdmitPart(const AttemptSpec& spec, const IntentLocks& needs) {
   if (idle()) return {};
-  if (terms.way == Way::kAlone) return Admit(needs);
+  if (spec.mode == CommitMode::kAlone) return Admit(needs);
   if (intents_.full()) return errors::TooManyRequests();
-  if (const auto gate = claims_.ClosedGate(); gate && !QUORATE_BUG(across_gate_lets_through)) {
+  if (const auto gate = reservations_.ClosedGate(); gate && !QUORATE_BUG(across_gate_lets_through)) {
     // In a later space it would hold what the backup is waiting for.
-    const GroupId first = terms.groups[FirstPlaceOf(terms, state_.level.now() >= kDefaultLastLevel)];
-    if (terms.patient && first == state_.admission.group()) obstacle_ = gate;
-    return errors::Held("transactions across spaces wait for a backup to begin");
+    const GroupId first = spec.groups[FirstPlaceOf(spec, state_.level.now() >= kDefaultLastLevel)];
+    if (spec.patient && first == state_.admission.group()) obstacle_ = gate;
+    return errors::Blocked("transactions across spaces wait for a backup to begin");
   }
-  const std::vector<AttemptId> holders = intents_.held().AtOddsWith(needs);
-  const auto earlier = claims_.empty() ? std::nullopt : claims_.Before(ClaimNameOf(terms), needs, now_ns());
+  const std::vector<AttemptId> holders = intents_.lock_index().AtOddsWith(needs);
+  const auto earlier = reservations_.empty() ? std::nullopt : reservations_.Before(ReservationNameOf(spec), needs, now_ns());
   if (holders.empty() && !earlier) {
-    DropClaimOf(terms);
+    DropReservationOf(spec);
     return {};
   }
-  if (terms.patient) {
-    claims_.Stake(ClaimNameOf(terms), needs, now_ns());
+  if (spec.patient) {
+    reservations_.Stake(ReservationNameOf(spec), needs, now_ns());
     obstacle_ = earlier ? *earlier : holders.back();
   }
-  return holders.empty() ? errors::Held("others have waited longer for these keys") : HeldBy(holders.back());
+  return holders.empty() ? errors::Blocked("others have waited longer for these keys") : LockedError(holders.back());
 }
 
-void Participant::DropClaimOf(const Terms& terms) {
-  if (!claims_.empty()) claims_.Drop(ClaimNameOf(terms));
+void Participant::DropReservationOf(const AttemptSpec& spec) {
+  if (!reservations_.empty()) reservations_.Drop(ReservationNameOf(spec));
 }
 
-bool Participant::IsInTheWay(const AttemptId& obstacle) const {
-  return obstacle.node ? intents_.StandingOf(obstacle).stage == Stage::kPrepared : claims_.Has(obstacle);
+bool Participant::IsBlocking(const AttemptId& obstacle) const {
+  return obstacle.node ? intents_.StateOf(obstacle).stage == Stage::kPrepared : reservations_.Has(obstacle);
 }
 
-Status Participant::HeldBy(const AttemptId& intent) const {
-  const std::string& id = intents_.Find(intent)->terms.id;
-  return errors::HeldBy(id.substr(0, id.find('/')));  // a record's attempt stands behind
+Status Participant::LockedError(const AttemptId& intent) const {
+  const std::string& id = intents_.Find(intent)->spec.id;
+  return errors::LockedBy(id.substr(0, id.find('/')));  // a record's attempt stands behind
 }
 
 bool Participant::needed() const {
   return std::ranges::any_of(intents_.all(),
-                             [](const auto& one) { return one.second.standing.stage != Stage::kAborted; });
+                             [](const auto& one) { return one.second.state.stage != Stage::kAborted; });
 }
 
-Revision CommitBranch(const Terms& terms, const Branch& branch, bool succeeded, bool compares_hold,
+Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succeeded, bool compares_hold,
                       const Execution& run) {
   store::Keyspace& keys = run.keys();
   Sessions& sessions = run.state.sessions;
@@ -141,8 +141,8 @@ Revision CommitBranch(const Terms& terms, const Branch& branch, bool succeeded, 
     }
   }
   run.CommitKeys();
-  run.state.participant->outcomes().Add(terms,
-                                        {terms.digest, succeeded, compares_hold, keys.revision(), branch.responses});
+  run.state.participant->outcomes().Add(spec,
+                                        {spec.digest, succeeded, compares_hold, keys.revision(), branch.responses});
   return keys.revision();
 }
 

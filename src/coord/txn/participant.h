@@ -26,7 +26,7 @@ class Participant {
   explicit Participant(State& state);  // reads kIntent and kDedup; of `state` it needs the tables only by then
 
   // Nothing needs to be asked then. Every command and every read passes here.
-  bool idle() const { return intents_.prepared() == 0 && claims_.empty(); }
+  bool idle() const { return intents_.prepared() == 0 && reservations_.empty(); }
 
   // ---- commands
   bool CanExecute(const CommandBody& body, const Outcomes::Loaded& loaded);  // without the disk; else that is read
@@ -35,38 +35,38 @@ class Participant {
   bool MeetsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const;
   void WhetherRepeat(const CommandBody& body, std::function<void(bool)> done) const;  // REQUIRES that it meets it
   Status AdmitPlain(const CommandBody& body);
-  Status AdmitPart(const Terms& terms, const Holds& needs);
+  Status AdmitPart(const AttemptSpec& spec, const IntentLocks& needs);
   bool AdmitExpiry(std::int64_t session);
-  void DropClaimOf(const Terms& terms);
+  void DropReservationOf(const AttemptSpec& spec);
   // Of the command that was just refused: whom it may wait for.
   std::optional<AttemptId> TakeObstacle() { return std::exchange(obstacle_, std::nullopt); }
 
   // ---- reads. One that is linearizable waits for those that hold its keys when it comes: they may be committed.
   std::vector<AttemptId> ObstaclesOf(const Identity& who, const Query& query) const;
-  bool IsInTheWay(const AttemptId& obstacle) const;
-  Status HeldBy(const AttemptId& intent) const;
+  bool IsBlocking(const AttemptId& obstacle) const;
+  Status LockedError(const AttemptId& intent) const;
   Result<PartReply> Answer(const Identity& who, const PartQuery& query, store::ReadSet* reads) const;
 
   bool needed() const;  // by another space, to learn an outcome
   Intents& intents() { return intents_; }
   const Intents& intents() const { return intents_; }
-  Claims& claims() { return claims_; }
+  Reservations& reservations() { return reservations_; }
   Outcomes& outcomes() { return outcomes_; }
   const Outcomes& outcomes() const { return outcomes_; }
 
  private:
-  Status Admit(const Holds& needs);
+  Status Admit(const IntentLocks& needs);
   std::uint64_t now_ns() const;
 
   const State& state_;
   Intents intents_;
-  Claims claims_;
+  Reservations reservations_;
   Outcomes outcomes_;
   std::optional<AttemptId> obstacle_;
 };
 
 // Writes the branch as one revision, and keeps the outcome. Returns the space's revision.
-Revision CommitBranch(const Terms& terms, const Branch& branch, bool succeeded, bool compares_hold,
+Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succeeded, bool compares_hold,
                       const Execution& run);
 
 }  // namespace quorate::coord::across

@@ -43,48 +43,48 @@ Result<PreparePart> ReadablePart(const State& state, const Identity& who, const 
 }
 
 // Who is going to be refused needs nothing, and so learns of no transaction.
-Holds NeedsOfRead(const State& state, const Identity& who, const Query& query) {
+IntentLocks NeedsOfRead(const State& state, const Identity& who, const Query& query) {
   if (const auto* asked = std::get_if<RangeQuery>(&query)) {
     const RangeRequest& range = asked->range;
     if (asked->serializable || range.revision > 0 || !state.admission.JudgeRead(who, range).ok()) return {};
-    return {{Hold::Of::kKeys, false, range.key, range.end}};
+    return {{IntentLock::Of::kKeys, false, range.key, range.end}};
   }
   if (const auto* asked = std::get_if<TxnQuery>(&query)) {
-    return asked->serializable || !state.admission.JudgeRead(who, asked->txn).ok() ? Holds()
+    return asked->serializable || !state.admission.JudgeRead(who, asked->txn).ok() ? IntentLocks()
                                                                                    : NeedsOf(state, asked->txn);
   }
   if (const auto* lease = std::get_if<LeaseQuery>(&query)) {
     return lease->with_keys && state.access.CheckLeaseKeys(who, lease->id).ok() ? NeedsOfEnding(state, lease->id)
-                                                                                : Holds();
+                                                                                : IntentLocks();
   }
   const auto* asked = std::get_if<PartQuery>(&query);
   if (asked == nullptr) return {};
   const Question question = Decode<Question>(asked->bytes).value_or(Question());
   if (question.part.empty()) {
     const bool waits = question.since != 0 && state.access.CheckAdmin(who).ok();
-    return waits ? Holds{{Hold::Of::kKeys, false, {}, std::string(1, '\0')}} : Holds();
+    return waits ? IntentLocks{{IntentLock::Of::kKeys, false, {}, std::string(1, '\0')}} : IntentLocks();
   }
   const Result<PreparePart> part = ReadablePart(state, who, question);
-  return part.ok() ? NeedsOf(state, *part, {}, true) : Holds();
+  return part.ok() ? NeedsOf(state, *part, {}, true) : IntentLocks();
 }
 
-std::vector<Held> OldestHeld(const Intents& intents) {
+std::vector<PreparedPartInfo> ListOldestPrepared(const Intents& intents) {
   std::vector<const Intent*> prepared;
   for (const auto& [attempt, intent] : intents.all()) {
-    if (intent.standing.stage == Stage::kPrepared) prepared.push_back(&intent);
+    if (intent.state.stage == Stage::kPrepared) prepared.push_back(&intent);
   }
   std::ranges::sort(prepared, {}, &Intent::index);
   prepared.resize(std::min(prepared.size(), kListedPartsMax));
-  std::vector<Held> all;
+  std::vector<PreparedPartInfo> all;
   for (const Intent* intent : prepared) {
-    Holds& keys = all.emplace_back(Held{intent->terms, intent->since_ms}).keys;
-    for (const Hold& hold : intent->holds) {
-      if (hold.of != Hold::Of::kKeys || keys.size() == kListedKeysMax) continue;
-      const Hold shown{hold.of, hold.alone, hold.key.substr(0, kListedKeyBytesMax),
-                       hold.end.substr(0, kListedKeyBytesMax)};
+    IntentLocks& keys = all.emplace_back(PreparedPartInfo{intent->spec, intent->since_ms}).keys;
+    for (const IntentLock& lock : intent->locks) {
+      if (lock.of != IntentLock::Of::kKeys || keys.size() == kListedKeysMax) continue;
+      const IntentLock shown{lock.of, lock.alone, lock.key.substr(0, kListedKeyBytesMax),
+                       lock.end.substr(0, kListedKeyBytesMax)};
       const auto same =
-          std::ranges::find_if(keys, [&](const Hold& one) { return one.key == shown.key && one.end == shown.end; });
-      (same == keys.end() ? keys.emplace_back(shown) : *same).alone |= hold.alone;
+          std::ranges::find_if(keys, [&](const IntentLock& one) { return one.key == shown.key && one.end == shown.end; });
+      (same == keys.end() ? keys.emplace_back(shown) : *same).alone |= lock.alone;
     }
   }
   return all;
@@ -94,7 +94,7 @@ std::vector<Held> OldestHeld(const Intents& intents) {
 
 std::vector<AttemptId> Participant::ObstaclesOf(const Identity& who, const Query& query) const {
   if (QUORATE_BUG(across_read_passes_hold)) return {};
-  return intents_.held().AtOddsWith(NeedsOfRead(state_, who, query));
+  return intents_.lock_index().AtOddsWith(NeedsOfRead(state_, who, query));
 }
 
 Result<PartReply> Participant::Answer(const Identity& who, const PartQuery& query, store::ReadSet* reads) const {
@@ -102,24 +102,24 @@ Result<PartReply> Participant::Answer(const Identity& who, const PartQuery& quer
   if (!question) return AnswerPrecheck(state_, who, query.bytes);
   if (question->part.empty()) {
     RETURN_IF_ERROR(state_.access.CheckAdmin(who));
-    return PartReply{Encode(OldestHeld(intents_))};
+    return PartReply{Encode(ListOldestPrepared(intents_))};
   }
   const Result<PreparePart> part = ReadablePart(state_, who, *question);
   RETURN_IF_ERROR(part.status());
   const store::Keyspace& keys = state_.timeline->keyspace(store::Model::kEtcd);
   // A lock's release takes no revision, so nobody can tell that there was none.
-  const auto changed = [&](const Hold& read) {
-    return read.of != Hold::Of::kKeys || keys.ChangedSince(read.key, read.end, question->since);
+  const auto changed = [&](const IntentLock& read) {
+    return read.of != IntentLock::Of::kKeys || keys.ChangedSince(read.key, read.end, question->since);
   };
   if (question->since != 0 && std::ranges::none_of(NeedsOf(state_, *part, {}, true), changed)) {
     return PartReply{Encode(Vote{.unchanged = true})};
   }
   RETURN_IF_ERROR(CheckPart(state_, *part));
-  const bool hold = ComparesOfPartHold(state_, *part, reads);
-  const Rehearsed first = hold ? Rehearse(state_, *part->request, true, reads) : Rehearsed();
-  Vote vote = VoteOf(hold, first, Rehearse(state_, *part->request, false, reads), keys.revision());
+  const bool compares_hold = ComparesOfPartHold(state_, *part, reads);
+  const DryRunResult first = compares_hold ? DryRun(state_, *part->request, true, reads) : DryRunResult();
+  Vote vote = VoteOf(compares_hold, first, DryRun(state_, *part->request, false, reads), keys.revision());
   // It can be counted on without a second look unless a holder, which may be committed, has come while it waited.
-  vote.standing.sealed = idle() || intents_.held().AtOddsWith(NeedsOf(state_, *part, {}, true)).empty();
+  vote.state.sealed = idle() || intents_.lock_index().AtOddsWith(NeedsOf(state_, *part, {}, true)).empty();
   return PartReply{Encode(vote)};
 }
 

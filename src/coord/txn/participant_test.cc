@@ -13,11 +13,11 @@ class ParticipantTest : public LockFixture {
  protected:
   ParticipantTest() { m_.Apply(RaiseFeatureLevel{kTransactionsLevel, {}}); }
 
-  static Terms TermsOf(std::uint64_t number, Way way = Way::kVotes) {
-    return {{ReplicaId(1), Incarnation(1), number}, way, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
+  static AttemptSpec MakeSpec(std::uint64_t number, CommitMode mode = CommitMode::kVotes) {
+    return {{ReplicaId(1), Incarnation(1), number}, mode, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
   }
-  static PreparePart PartOf(const Terms& terms, TxnRequest request) {
-    return {Encode(terms), std::make_shared<const TxnRequest>(std::move(request))};
+  static PreparePart PartOf(const AttemptSpec& spec, TxnRequest request) {
+    return {Encode(spec), std::make_shared<const TxnRequest>(std::move(request))};
   }
   static PutRequest PutOf(std::string key, std::int64_t lease = 0) {
     return MachineHarness::MakePut(std::move(key), "new", lease);
@@ -30,11 +30,11 @@ class ParticipantTest : public LockFixture {
     return outcome.status.ok() ? *Decode<Vote>(std::get<PartReply>(outcome.body).bytes) : Vote();
   }
   Vote Prepare(std::uint64_t number, std::vector<RequestOp> ops) {
-    return Voted(PartOf(TermsOf(number), Doing(std::move(ops))));
+    return Voted(PartOf(MakeSpec(number), Doing(std::move(ops))));
   }
   Stage Settle(std::uint64_t number, Move move = {Move::Verb::kFinish, Stage::kFirst}) {
-    const CommandOutcome outcome = Do(SettleParts{Encode(std::vector<Step>{{TermsOf(number).attempt, move}})});
-    return Decode<std::vector<Settled>>(std::get<PartReply>(outcome.body).bytes)->at(0).standing.stage;
+    const CommandOutcome outcome = Do(SettleParts{Encode(std::vector<Step>{{MakeSpec(number).attempt, move}})});
+    return Decode<std::vector<Settled>>(std::get<PartReply>(outcome.body).bytes)->at(0).state.stage;
   }
 };
 
@@ -46,7 +46,7 @@ TEST_F(ParticipantTest, HoldsWhatItReadsAndWritesThroughAStartAndACompaction) {
   EXPECT_EQ(m_.Value("w"), "old");
   EXPECT_THAT(Do(PutOf("r/absent")).status.message(), HasSubstr("held by transaction id1"));
   EXPECT_EQ(Refusal(DeleteRangeRequest{"v", std::string(1, '\0')}), Reason::kHeld);
-  EXPECT_EQ(Refusal(PartOf(TermsOf(2), Doing({RangeRequest{"x", ""}}))), Reason::kHeld);
+  EXPECT_EQ(Refusal(PartOf(MakeSpec(2), Doing({RangeRequest{"x", ""}}))), Reason::kHeld);
   Prepare(3, {RangeRequest{"r/1", ""}, PutOf("r0")});
   const auto waits = [this](const char* key, bool serializable) {
     return !m_->participant().ObstaclesOf({}, RangeQuery{{key, ""}, {}, false, serializable}).empty();
@@ -61,34 +61,34 @@ TEST_F(ParticipantTest, HoldsWhatItReadsAndWritesThroughAStartAndACompaction) {
 
 TEST_F(ParticipantTest, AnswersAndWritesAsAPlainTransactionDoes) {
   EXPECT_TRUE(rc::check([] {
-    MachineHarness plain, rehearsed;
-    for (MachineHarness* one : {&plain, &rehearsed}) {
+    MachineHarness plain, dry_run;
+    for (MachineHarness* one : {&plain, &dry_run}) {
       one->Apply(RaiseFeatureLevel{kTransactionsLevel, {}});
       for (const std::int64_t lease : {1, 2}) one->Apply(LeaseGrantRequest{lease, 60});
     }
     for (std::uint64_t number = 1; number <= 30; ++number) {
       const TxnRequest request = *rc::gen::resize(rc::kNominalSize, rc::gen::exec([] { return any::Txn(1); }));
-      CommandOutcome outcome = rehearsed.Apply(PartOf(TermsOf(number, Way::kAlone), request));
+      CommandOutcome outcome = dry_run.Apply(PartOf(MakeSpec(number, CommitMode::kAlone), request));
       if (outcome.status.ok()) {
         const Vote vote = *Decode<Vote>(std::get<PartReply>(outcome.body).bytes);
-        const bool held = vote.standing.compares_hold;
-        outcome.body = TxnResponse{held, *DecodeResponses((held ? vote.first : vote.second).responses, vote.revision)};
+        const bool compares_hold = vote.state.compares_hold;
+        outcome.body = TxnResponse{compares_hold, *DecodeResponses((compares_hold ? vote.first : vote.second).responses, vote.revision)};
       }
       RC_ASSERT(TextOf(outcome) == TextOf(plain.Apply(request)));
-      RC_ASSERT(rehearsed->Hash(0)->hash == plain->Hash(0)->hash);
+      RC_ASSERT(dry_run->Hash(0)->hash == plain->Hash(0)->hash);
     }
   }));
 }
 
 TEST_F(ParticipantTest, WhatWasResolvedOrForgottenIsNeverPrepared) {
   EXPECT_EQ(Settle(5, {Move::Verb::kResolve}), Stage::kAborted);
-  EXPECT_FALSE(Do(PartOf(TermsOf(5), {})).status.ok());
+  EXPECT_FALSE(Do(PartOf(MakeSpec(5), {})).status.ok());
   Prepare(3, {PutOf("k")});
   Settle(5, {Move::Verb::kForget});
   m_.Reopen();
-  for (const std::uint64_t number : {4, 5}) EXPECT_FALSE(Do(PartOf(TermsOf(number), {})).status.ok());
+  for (const std::uint64_t number : {4, 5}) EXPECT_FALSE(Do(PartOf(MakeSpec(number), {})).status.ok());
   EXPECT_EQ(Settle(3, {Move::Verb::kForget}), Stage::kPrepared);
-  EXPECT_TRUE(Do(PartOf(TermsOf(6), {})).status.ok());
+  EXPECT_TRUE(Do(PartOf(MakeSpec(6), {})).status.ok());
 }
 
 TEST_F(ParticipantTest, AKeyThatCameAndWentHasChanged) {
@@ -96,9 +96,9 @@ TEST_F(ParticipantTest, AKeyThatCameAndWentHasChanged) {
   m_.Put("p/1", "v");
   m_.Delete("p/1");
   auto unchanged = [&, number = 0](const char* key, const char* end) mutable {
-    PreparePart part = PartOf(TermsOf(++number, Way::kAlone), {});
+    PreparePart part = PartOf(MakeSpec(++number, CommitMode::kAlone), {});
     part.unchanged = {{key, end, seen}};
-    return Voted(part).standing.compares_hold;
+    return Voted(part).state.compares_hold;
   };
   EXPECT_FALSE(unchanged("p/", "p0"));
   EXPECT_TRUE(unchanged("q/", "q0"));
@@ -108,11 +108,11 @@ TEST_F(ParticipantTest, AKeyThatCameAndWentHasChanged) {
 }
 
 TEST_F(ParticipantTest, WhoWasOvertakenNeitherWaitsNorHolds) {
-  PreparePart stale = PartOf(TermsOf(2), Doing({PutOf("k")}));
+  PreparePart stale = PartOf(MakeSpec(2), Doing({PutOf("k")}));
   stale.unchanged = {{"k", "", m_.Put("k", "1")}};
   m_.Put("k", "2");
   Prepare(1, {PutOf("k")});
-  EXPECT_FALSE(Voted(stale).standing.compares_hold);
+  EXPECT_FALSE(Voted(stale).state.compares_hold);
   Settle(1);
   EXPECT_TRUE(Do(PutOf("k")).status.ok());
 }
@@ -120,7 +120,7 @@ TEST_F(ParticipantTest, WhoWasOvertakenNeitherWaitsNorHolds) {
 TEST_F(ParticipantTest, ALeaseThatItUsesOrWhoseKeysItHoldsEndsAfterIt) {
   m_.Put("read", "v", 1);
   Prepare(1, {RangeRequest{"read", ""}, PutOf("written", 2)});
-  EXPECT_FALSE(Prepare(2, {PutOf("k", 77)}).standing.can_first);
+  EXPECT_FALSE(Prepare(2, {PutOf("k", 77)}).state.can_first);
   for (const std::int64_t lease : {1, 2}) EXPECT_EQ(Refusal(LeaseRevokeRequest{lease}), Reason::kHeld);
   for (int second = 0; second < 12; ++second) Lead();
   EXPECT_THAT(m_->Leases(), testing::UnorderedElementsAre(1, 2));
@@ -136,7 +136,7 @@ TEST_F(ParticipantTest, AGuardWantsItsTokenAndTheLockStaysUntilTheEnd) {
   EXPECT_THAT(Prepare(1, {PutOf("g/a")}).first.refusal, HasSubstr("guards"));
   Envelope fenced;
   fenced.fences = {{0, "", holder.token}};
-  EXPECT_TRUE(Voted(PartOf(TermsOf(2), Doing({PutOf("g/b"), PutOf("h/b")})), fenced).standing.can_first);
+  EXPECT_TRUE(Voted(PartOf(MakeSpec(2), Doing({PutOf("g/b"), PutOf("h/b")})), fenced).state.can_first);
   Take("l", 2);
   EXPECT_EQ(Refusal(ReleaseLock{NameOf(holder)}), Reason::kHeld);
   EXPECT_EQ(Refusal(BreakLock{"l", 0, "who", "why"}), Reason::kHeld);
@@ -153,16 +153,16 @@ TEST_F(ParticipantTest, WhoIsTurnedAwayKeepsItsSessionsTurnAndIsNotOvertakenForE
   EXPECT_EQ(ReasonOf(m_.ApplyIn(SessionId(20), 1, PutOf("hot")).status), Reason::kHeld);
   m_.time_ns += kSecond / 10;
   Settle(1);
-  EXPECT_EQ(Refusal(PartOf(TermsOf(2), Doing({PutOf("hot")}))), Reason::kHeld);
+  EXPECT_EQ(Refusal(PartOf(MakeSpec(2), Doing({PutOf("hot")}))), Reason::kHeld);
   EXPECT_TRUE(m_.ApplyIn(SessionId(20), 1, PutOf("hot")).status.ok());
   EXPECT_TRUE(m_->participant().idle());
 }
 
 TEST_F(ParticipantTest, AGateStopsOnlyPreparesAndSaysWhenItHasOpenedByItself) {
   Do(SetGate{7, 1'000});
-  EXPECT_EQ(Refusal(PartOf(TermsOf(1), {})), Reason::kHeld);
+  EXPECT_EQ(Refusal(PartOf(MakeSpec(1), {})), Reason::kHeld);
   m_.Put("k", "v");
-  Voted(PartOf(TermsOf(2, Way::kAlone), {}));
+  Voted(PartOf(MakeSpec(2, CommitMode::kAlone), {}));
   EXPECT_TRUE(Do(SetGate{7, 0}).status.ok());
   Do(SetGate{8, 1'000});
   m_.time_ns += kSecond;
@@ -172,10 +172,10 @@ TEST_F(ParticipantTest, AGateStopsOnlyPreparesAndSaysWhenItHasOpenedByItself) {
 
 TEST_F(ParticipantTest, OnlyTheSpaceThatIsAcquiredFirstLetsAPartWaitAtTheGate) {
   Do(SetGate{7, 1'000});
-  Terms terms = TermsOf(1);  // This machine is `default`.
-  terms.patient = true;
+  AttemptSpec spec = MakeSpec(1);  // This machine is `default`.
+  spec.patient = true;
   const auto waits = [&] {
-    const CommandOutcome outcome = Do(PartOf(terms, {}));
+    const CommandOutcome outcome = Do(PartOf(spec, {}));
     EXPECT_EQ(ReasonOf(outcome.status), Reason::kHeld);
     return std::holds_alternative<PartReply>(outcome.body);
   };
@@ -183,9 +183,9 @@ TEST_F(ParticipantTest, OnlyTheSpaceThatIsAcquiredFirstLetsAPartWaitAtTheGate) {
   EXPECT_TRUE(waits());
   Do(RaiseFeatureLevel{kDefaultLastLevel, {}});
   EXPECT_FALSE(waits());
-  EXPECT_EQ(FirstPlaceOf(terms, /*default_last=*/true), 1U);
-  terms.groups = {GroupId(2), GroupId(3)};
-  EXPECT_EQ(FirstPlaceOf(terms, /*default_last=*/true), 0U);
+  EXPECT_EQ(FirstPlaceOf(spec, /*default_last=*/true), 1U);
+  spec.groups = {GroupId(2), GroupId(3)};
+  EXPECT_EQ(FirstPlaceOf(spec, /*default_last=*/true), 0U);
 }
 
 TEST_F(ParticipantTest, APrecheckRefusesWhatApplyRefusesAndWaitsForNoHeldKey) {
@@ -213,14 +213,14 @@ TEST_F(ParticipantTest, APrecheckRefusesWhatApplyRefusesAndWaitsForNoHeldKey) {
 TEST_F(ParticipantTest, ARepeatGetsItsFirstAnswerFromTheDiskWhateverAlarmsSay) {
   m_.Put("k", "old");
   const TxnRequest request = Doing({RangeRequest{"k", ""}, PutOf("k")});
-  const Vote first = Voted(PartOf(TermsOf(1), request));
-  Terms again = TermsOf(1);
+  const Vote first = Voted(PartOf(MakeSpec(1), request));
+  AttemptSpec again = MakeSpec(1);
   again.attempt.node = ReplicaId(2);
   EXPECT_EQ(Refusal(PartOf(again, {})), Reason::kHeld) << "its id";
   Settle(1);
   m_.Reopen();
   Do(AlarmRequest{true, {ReplicaId(1), AlarmType::kNoSpace}});
-  EXPECT_EQ(Refusal(PartOf(TermsOf(2), request)), Reason::kNoSpace);
+  EXPECT_EQ(Refusal(PartOf(MakeSpec(2), request)), Reason::kNoSpace);
   const Vote repeat = Voted(PartOf(again, request));
   EXPECT_TRUE(repeat.repeated);
   EXPECT_EQ(repeat.first.responses, first.first.responses);
@@ -237,7 +237,7 @@ TEST_F(ParticipantTest, OutcomesGoAlikeWhateverIsFlushedAndTheirIdsAreExpired) {
     return outcome;
   };
   const auto run = [&](std::uint64_t number) {
-    return both(PartOf(TermsOf(number, Way::kAlone), Doing({PutOf("k")})));
+    return both(PartOf(MakeSpec(number, CommitMode::kAlone), Doing({PutOf("k")})));
   };
   both(RaiseFeatureLevel{kTransactionsLevel, {}});
   for (std::uint64_t i = 1; i <= 5'000; ++i) {
@@ -260,17 +260,17 @@ TEST_F(ParticipantTest, OutcomesGoAlikeWhateverIsFlushedAndTheirIdsAreExpired) {
 
 TEST_F(ParticipantTest, OutcomesFillTheirQuotaThroughAStartUntilTheyAreForgotten) {
   m_.Put("k", std::string(1'000, 'v'));
-  const auto reading = [](const Terms& terms) { return PartOf(terms, Doing({RangeRequest{"k", ""}})); };
-  const auto meets = [&](const Terms& terms) { return m_->participant().MeetsOutcomeQuota(reading(terms), 2'000); };
+  const auto reading = [](const AttemptSpec& spec) { return PartOf(spec, Doing({RangeRequest{"k", ""}})); };
+  const auto meets = [&](const AttemptSpec& spec) { return m_->participant().MeetsOutcomeQuota(reading(spec), 2'000); };
   for (const std::uint64_t number : {1, 2}) {
-    EXPECT_FALSE(meets(TermsOf(3)));
-    Voted(reading(TermsOf(number, Way::kAlone)));
+    EXPECT_FALSE(meets(MakeSpec(3)));
+    Voted(reading(MakeSpec(number, CommitMode::kAlone)));
   }
   const std::uint64_t bytes = m_->participant().outcomes().bytes();
   m_.Reopen();
   EXPECT_EQ(m_->participant().outcomes().bytes(), bytes);
-  EXPECT_TRUE(meets(TermsOf(3)));
-  Terms unkept = TermsOf(3);
+  EXPECT_TRUE(meets(MakeSpec(3)));
+  AttemptSpec unkept = MakeSpec(3);
   unkept.made_ms = 0;
   EXPECT_FALSE(meets(unkept));
   Do(ForgetOutcomes{3});
@@ -284,7 +284,7 @@ TEST_F(ParticipantTest, ASnapshotsQuestionWaitsForThoseThatWrite) {
   Prepare(1, {RangeRequest{"r", ""}});
   Prepare(2, {PutOf("w")});
   Prepare(3, {DeleteRangeRequest{"x", "y"}});
-  EXPECT_THAT(obstacles({.since = 1}), testing::ElementsAre(TermsOf(2).attempt, TermsOf(3).attempt));
+  EXPECT_THAT(obstacles({.since = 1}), testing::ElementsAre(MakeSpec(2).attempt, MakeSpec(3).attempt));
   EXPECT_THAT(obstacles({}), testing::IsEmpty());
 }
 
@@ -311,7 +311,7 @@ TEST_F(ParticipantTest, ItsRowsAndStepsNeverChange) {
             "6d0000000000000001 01010103\n"
             "62 010003eb07\n"
             "6f0000000000000003696433 010001010403010200\n");
-  EXPECT_EQ(hex(Encode(std::vector<Step>{{TermsOf(3).attempt, {Move::Verb::kFinish, Stage::kSecond, 5}, "r"}})),
+  EXPECT_EQ(hex(Encode(std::vector<Step>{{MakeSpec(3).attempt, {Move::Verb::kFinish, Stage::kSecond, 5}, "r"}})),
             "01010101030403050172");
 }
 

@@ -16,12 +16,12 @@ namespace {
 
 constexpr std::uint64_t kBranchReadsMax = 16 << 20;
 
-class Rehearsal {
+class DryRunner {
  public:
-  Rehearsal(const State& state, store::ReadSet* reads)
+  DryRunner(const State& state, store::ReadSet* reads)
       : state_(state), keys_(state.timeline->keyspace(store::Model::kEtcd)), reads_(reads) {}
 
-  Rehearsed Take(const TxnRequest& request, bool succeeded) && {
+  DryRunResult Take(const TxnRequest& request, bool succeeded) && {
     const std::vector<ResponseOp> responses = Run(request, succeeded);
     if (budget_.exceeded) return {errors::PartReadsTooMuch()};
     if (!result_.refusal.ok()) return {result_.refusal};
@@ -95,13 +95,13 @@ class Rehearsal {
   const store::Keyspace& keys_;
   store::ReadSet* const reads_;
   store::ReadBudget budget_{kBranchReadsMax};
-  Rehearsed result_;
+  DryRunResult result_;
   PendingWrites pending_{result_.branch.changes};
 };
 
-BranchAnswer AnswerOf(const Rehearsed& rehearsed) {
-  return {static_cast<std::uint32_t>(rehearsed.refusal.code()), rehearsed.refusal.message(),
-          rehearsed.branch.responses};
+BranchAnswer AnswerOf(const DryRunResult& dry_run) {
+  return {static_cast<std::uint32_t>(dry_run.refusal.code()), dry_run.refusal.message(),
+          dry_run.branch.responses};
 }
 
 }  // namespace
@@ -118,12 +118,12 @@ bool ComparesOfPartHold(const State& state, const PreparePart& part, store::Read
          ComparesHold(keys, state.fencing, part.request->compares, reads);
 }
 
-Rehearsed Rehearse(const State& state, const TxnRequest& request, bool succeeded, store::ReadSet* reads) {
-  return Rehearsal(state, reads).Take(request, succeeded);
+DryRunResult DryRun(const State& state, const TxnRequest& request, bool succeeded, store::ReadSet* reads) {
+  return DryRunner(state, reads).Take(request, succeeded);
 }
 
-Vote VoteOf(bool compares_hold, const Rehearsed& first, const Rehearsed& second, Revision revision) {
-  return {.standing = {Stage::kPrepared, compares_hold, compares_hold && first.refusal.ok(), second.refusal.ok()},
+Vote VoteOf(bool compares_hold, const DryRunResult& first, const DryRunResult& second, Revision revision) {
+  return {.state = {Stage::kPrepared, compares_hold, compares_hold && first.refusal.ok(), second.refusal.ok()},
           .revision = revision,
           .first = AnswerOf(first),
           .second = AnswerOf(second)};

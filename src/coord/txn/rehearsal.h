@@ -12,7 +12,7 @@
 
 namespace quorate::coord::across {
 
-struct Rehearsed {
+struct DryRunResult {
   Status refusal = {};
   Branch branch = {};
   std::vector<Fence> shown = {};  // by its compares
@@ -20,7 +20,7 @@ struct Rehearsed {
 
 Status CheckPart(const State& state, const PreparePart& part);  // the others REQUIRE it
 bool ComparesOfPartHold(const State& state, const PreparePart& part, store::ReadSet* reads);
-Rehearsed Rehearse(const State& state, const TxnRequest& request, bool succeeded, store::ReadSet* reads);
-Vote VoteOf(bool compares_hold, const Rehearsed& first, const Rehearsed& second, Revision revision);
+DryRunResult DryRun(const State& state, const TxnRequest& request, bool succeeded, store::ReadSet* reads);
+Vote VoteOf(bool compares_hold, const DryRunResult& first, const DryRunResult& second, Revision revision);
 
 }  // namespace quorate::coord::across

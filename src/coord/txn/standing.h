@@ -26,13 +26,13 @@ constexpr bool IsCommitted(Stage stage) {
 
 using Places = std::uint32_t;  // a bit for each of a transaction's spaces
 
-struct Standing {
+struct ParticipantState {
   Stage stage = Stage::kUnheard;
   bool compares_hold = false;
   bool can_first = false, can_second = false;  // nothing here would refuse that branch
   bool sealed = false;                         // a resolver counts on the vote
   Places lost = 0;                             // deleted spaces: who has decided with their votes is not followed
-  auto operator<=>(const Standing&) const = default;
+  auto operator<=>(const ParticipantState&) const = default;
 };
 
 struct Move {
@@ -49,11 +49,11 @@ inline bool MayPrepare(Stage stage) {
   return stage == Stage::kUnheard;
 }
 
-inline Standing After(Standing now, Move move) {
+inline ParticipantState After(ParticipantState now, Move move) {
   using Verb = Move::Verb;
   if (now.stage != Stage::kPrepared) {
     if (move.verb == Verb::kForget) return {Stage::kForgotten};
-    return now.stage == Stage::kUnheard ? Standing{Stage::kAborted} : now;
+    return now.stage == Stage::kUnheard ? ParticipantState{Stage::kAborted} : now;
   }
   if (move.verb == Verb::kWithdraw && (!now.sealed || QUORATE_BUG(across_sealed_vote_withdrawn)))
     return {Stage::kAborted};

@@ -8,14 +8,14 @@
 
 namespace quorate::coord::errors {
 
-inline Status Held(const std::string& how) {
+inline Status Blocked(const std::string& how) {
   return Make(Reason::kHeld, StatusCode::kUnavailable, "quorate: " + how);
 }
-inline Status HeldBy(const std::string& id) {
-  return Held("what this request needs is held by transaction " + id + " (quorate dtx ls)");
+inline Status LockedBy(const std::string& id) {
+  return Blocked("what this request needs is held by transaction " + id + " (quorate dtx ls)");
 }
 inline Status AttemptOvertaken() {
-  return Held("the transaction took too long, and was aborted");
+  return Blocked("the transaction took too long, and was aborted");
 }
 inline Status TransactionExpired(const std::string& id) {
   return Status::FailedPrecondition("quorate: transaction " + id +

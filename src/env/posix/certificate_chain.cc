@@ -57,15 +57,15 @@ class Search {
 
  private:
   struct Candidates {
-    std::unique_ptr<STACK_OF(X509), StackDeleter> held;
+    std::unique_ptr<STACK_OF(X509), StackDeleter> stack;
     std::vector<X509*> all;
     const std::vector<X509*>& operator*() const { return all; }
   };
 
   Candidates Trusted(const X509_NAME* name) {
     Candidates found;
-    found.held.reset(X509_STORE_CTX_get1_certs(handshake_, name));
-    for (int i = 0; i < sk_X509_num(found.held.get()); ++i) found.all.push_back(sk_X509_value(found.held.get(), i));
+    found.stack.reset(X509_STORE_CTX_get1_certs(handshake_, name));
+    for (int i = 0; i < sk_X509_num(found.stack.get()); ++i) found.all.push_back(sk_X509_value(found.stack.get(), i));
     return found;
   }
 

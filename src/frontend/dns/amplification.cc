@@ -17,7 +17,7 @@ Amplification::Amplification(const Settings& settings, std::uint64_t secret)
     : settings_(settings), secret_(secret), accounts_(kAccounts) {}
 
 bool Amplification::Trusted(const net::IpAddress& address) const {
-  return std::ranges::any_of(settings_.trusted, [&](const net::IpNetwork& network) { return network.Holds(address); });
+  return std::ranges::any_of(settings_.trusted, [&](const net::IpNetwork& network) { return network.Contains(address); });
 }
 
 std::size_t Amplification::AccountOf(const net::IpAddress& address) const {

@@ -7,7 +7,7 @@
 
 namespace quorate::frontend::dns {
 
-Summary Packing::Pack(const Records& records, const net::IpAddress& asker, std::size_t limit, std::string* out) {
+Summary Packing::Pack(const Records& records, const net::IpAddress& client, std::size_t limit, std::string* out) {
   const std::size_t begin = out->size();
   std::size_t owner_at = kHeaderBytes;
   for (const Records::Alias& alias : records.aliases) {
@@ -19,7 +19,7 @@ Summary Packing::Pack(const Records& records, const net::IpAddress& asker, std::
     out->resize(begin);
     return {.code = records.code, .truncated = true};
   }
-  Choose(records, asker, limit - out->size());
+  Choose(records, client, limit - out->size());
   named_at_.resize(records.glue.size());
   for (const Records::Answer* answer : shuffled_) {
     AppendPointer(owner_at, out);
@@ -33,12 +33,12 @@ Summary Packing::Pack(const Records& records, const net::IpAddress& asker, std::
           .additionals = AppendGlue(records, limit, out)};
 }
 
-void Packing::Choose(const Records& records, const net::IpAddress& asker, std::size_t free_bytes) {
+void Packing::Choose(const Records& records, const net::IpAddress& client, std::size_t free_bytes) {
   const std::vector<Records::Answer>& ring = records.answers;
-  const std::optional<net::IpAddress> near = records.near_asker ? asker : records.near;
+  const std::optional<net::IpAddress> near = records.near_client ? client : records.near;
   auto next = near ? std::ranges::find(ring, near, &Records::Answer::host) : ring.end();
   const bool first_stays = next != ring.end();
-  if (!first_stays) next = std::ranges::lower_bound(ring, Scatter(asker.bytes()), {}, &Records::Answer::rank);
+  if (!first_stays) next = std::ranges::lower_bound(ring, Scatter(client.bytes()), {}, &Records::Answer::rank);
   for (chosen_.clear(); chosen_.size() < ring.size(); ++next) {
     if (next == ring.end()) next = ring.begin();
     const std::size_t bytes = kPointerBytes + next->body.size();

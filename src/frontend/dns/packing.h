@@ -22,10 +22,10 @@ class Packing {
   explicit Packing(std::uint64_t seed) : chance_(seed) {}
 
   // Appends to `out`, which has header and question, as long as it stays within `limit` bytes.
-  Summary Pack(const Records& records, const net::IpAddress& asker, std::size_t limit, std::string* out);
+  Summary Pack(const Records& records, const net::IpAddress& client, std::size_t limit, std::string* out);
 
  private:
-  void Choose(const Records& records, const net::IpAddress& asker, std::size_t free_bytes);
+  void Choose(const Records& records, const net::IpAddress& client, std::size_t free_bytes);
   std::size_t AppendGlue(const Records& records, std::size_t limit, std::string* out);
 
   std::minstd_rand chance_;

@@ -92,7 +92,7 @@ class Search {
     const std::optional<Selection> selection = directory_.RunQuery(subject_.name);
     if (!selection) return false;
     ttl_ = selection->ttl.value_or(settings_.ServiceTtl(net::LowerCase(selection->service)));
-    found_.near_asker = selection->near == "_ip";
+    found_.near_client = selection->near == "_ip";
     for (const Instance& instance : selection->instances) {
       if (instance.host.name == selection->near) found_.near = net::IpAddress::Parse(instance.host.address);
     }

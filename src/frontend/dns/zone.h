@@ -39,7 +39,7 @@ struct Records {
   std::vector<Glue> glue;
   std::string authority;               // the SOA with its name, where there is no answer
   std::optional<net::IpAddress> near;  // an answer of this host comes first
-  bool near_asker = false;
+  bool near_client = false;
 };
 
 Records LookUp(std::string_view lower_case_name, Type type, const Settings& settings, Directory& directory);

@@ -151,7 +151,7 @@ void AddTransactions(MethodTable* table) {
   methods["quorate.v1.Transactions/Run"] = {.stream = OpenRun, .learner_too = true};
   methods["quorate.v1.Transactions/Prepare"] = {.unary = PrepareSpaces};
   methods["quorate.v1.Transactions/Finish"] = {.unary = FinishSpaces};
-  methods["quorate.v1.Transactions/ListHeld"] = {.unary = ListHeldParts, .learner_too = true};
+  methods["quorate.v1.Transactions/ListHeld"] = {.unary = ListIntentLocks, .learner_too = true};
 }
 
 template <auto open>

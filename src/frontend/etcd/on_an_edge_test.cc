@@ -230,15 +230,15 @@ TEST(OnAnEdgeTest, AnEdgeLagsUntilItHasReachedItsWatches) {
 }
 
 TEST(OnAnEdgeTest, WhatHomeHasNotTakenStopsTheReadingAndWhatItHasNotAnsweredDoesNot) {
-  bool held = false;
-  Served served(true, {.hold = [&held](bool hold) { held = hold; }});
+  bool paused = false;
+  Served served(true, {.pause_reading = [&paused](bool hold) { paused = hold; }});
   served.group.HoldAnswers();
   int answers = 0;
   for (int i = 0; i < 100'000; ++i) served.worker.backend.ReadBarrier({}, [&answers](const Status&) { ++answers; });
   served.here.RunReady();
-  EXPECT_TRUE(held);
+  EXPECT_TRUE(paused);
   served.Settle();
-  EXPECT_FALSE(held);
+  EXPECT_FALSE(paused);
   served.worker.backend.Read({}, coord::StatusQuery(), [&answers](const auto&) { ++answers; });
   served.Settle();
   EXPECT_EQ(answers, 1);

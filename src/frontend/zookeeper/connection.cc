@@ -118,7 +118,7 @@ bool Connection::TakeRead(const Request& request, std::string_view body) {
   if (queue_.empty() || QUORATE_BUG(zk_read_overtakes_write)) return AnswerOrWait(request, body);
   if (queued_reads_ == kQueuedReadsMax || !HasQueueCapacity()) return false;
   if (!long_read_queued_)
-    long_read_queued_ = large_write_queued_ ? ReadsData(request.op) : IsLongRead(asker(), request.op, body);
+    long_read_queued_ = large_write_queued_ ? ReadsData(request.op) : IsLongRead(read_context(), request.op, body);
   Enqueue({.request = request, .bytes = body.size(), .body = std::string(body)});
   return true;
 }
@@ -234,21 +234,21 @@ void Connection::ResumeReading() {
   wake_();
 }
 
-Asker Connection::asker() {
+ReadContext Connection::read_context() {
   return {service_.options_, service_.context_.feed.tree(), service_.watches_, id_, session_, identity_};
 }
 
 bool Connection::Answer(const Request& request, std::string_view body, bool may_be_long) {
   if (request.op == Op::kSetWatches || request.op == Op::kSetWatches2) {
     std::vector<coord::ZnodeEvent> missed;
-    const Code code = RestoreWatches(asker(), request.op, body, &missed);
+    const Code code = RestoreWatches(read_context(), request.op, body, &missed);
     for (const coord::ZnodeEvent& event : missed) OnEvent(event);
     Reply(request, code);
   } else {
     JuteWriter out(&output_);
     const std::size_t frame = BeginReply(request);
     std::size_t work = 0;
-    const std::optional<Code> code = AnswerRead(asker(), request.op, body, may_be_long, &out, &work);
+    const std::optional<Code> code = AnswerRead(read_context(), request.op, body, may_be_long, &out, &work);
     if (!code) {
       out.CutTo(frame);
       if (output_.empty()) Empty(&output_);
@@ -260,7 +260,7 @@ bool Connection::Answer(const Request& request, std::string_view body, bool may_
   }
   const Watches& watches = service_.watches_;
   const std::uint64_t most = service_.options_.watches_max;
-  if (most != 0 && watches.data.HeldBy(id_).paths.size() + watches.children.HeldBy(id_).paths.size() > most) {
+  if (most != 0 && watches.data.WatchesOf(id_).paths.size() + watches.children.WatchesOf(id_).paths.size() > most) {
     Close("it has too many watches (maxWatches)");
   }
   return true;

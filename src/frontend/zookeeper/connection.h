@@ -28,7 +28,7 @@
 namespace quorate::frontend::zookeeper {
 
 class Service;
-struct Asker;
+struct ReadContext;
 
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
@@ -107,7 +107,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool WaitForTurn();  // always false
   // False: the answer is long, and nothing was done.
   bool Answer(const Request& request, std::string_view body, bool may_be_long);
-  Asker asker();
+  ReadContext read_context();
   // body(out) writes it, and gives the code.
   template <class Body>
   void Reply(const Request& request, Body body) {

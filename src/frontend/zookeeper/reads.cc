@@ -21,9 +21,9 @@ enum class ListFilter : std::uint8_t { kAll = 0, kPersistent = 1, kEphemeral = 2
 constexpr std::int32_t kChildWatchers = 1, kDataWatchers = 2, kAnyWatchers = 3;
 constexpr std::size_t kSkippedChildBytes = 4;  // A child that a filter leaves out counts as so much output.
 
-void WatchForGood(const Asker& asker, std::string_view path, WatchMode mode) {
-  asker.watches.data.Add(path, asker.connection, mode);
-  asker.watches.children.Add(path, asker.connection, mode);
+void WatchForGood(const ReadContext& context, std::string_view path, WatchMode mode) {
+  context.watches.data.Add(path, context.connection, mode);
+  context.watches.children.Add(path, context.connection, mode);
 }
 
 class Reading {
@@ -33,9 +33,9 @@ class Reading {
     kMeasure,  // Only work() is wanted. No watch is set, and values and repeated lists are counted but not written.
   };
 
-  Reading(const Asker& asker, std::string_view body, JuteWriter* out, std::size_t work_max, Mode mode)
-      : asker_(asker),
-        tree_(asker.tree),
+  Reading(const ReadContext& context, std::string_view body, JuteWriter* out, std::size_t work_max, Mode mode)
+      : context_(context),
+        tree_(context.tree),
         in_(body),
         out_(*out),
         start_(out->size()),
@@ -84,7 +84,7 @@ class Reading {
       case Op::kRemoveWatches:
         return FindWatches(op);
       case Op::kWhoAmI:
-        asker_.identity.Describe(&out_);
+        context_.identity.Describe(&out_);
         return Code::kOk;
       default:
         return Code::kOk;  // a ping
@@ -100,10 +100,10 @@ class Reading {
     return May(permissions) ? Code::kOk : Code::kNoAuth;
   }
   bool May(std::uint32_t permissions) const {
-    return tree_.AclOf(node_)->Allows(asker_.identity.caller(), permissions);
+    return tree_.AclOf(node_)->Allows(context_.identity.caller(), permissions);
   }
   void WatchIf(bool wanted, WatchTable& table) {
-    if (wanted && mode_ == Mode::kAnswer && !multi_ && !failed()) table.Add(path_, asker_.connection, WatchMode::kOnce);
+    if (wanted && mode_ == Mode::kAnswer && !multi_ && !failed()) table.Add(path_, context_.connection, WatchMode::kOnce);
   }
   Code EndWithStat() {
     out_.Stat(tree_.StatOf(path_, node_));
@@ -115,14 +115,14 @@ class Reading {
     const Code code = Open();
     const bool watch = in_.Bool();
     if (path_.find('\0') != std::string_view::npos) return Code::kBadArguments;
-    WatchIf(watch, asker_.watches.data);
+    WatchIf(watch, context_.watches.data);
     return code == Code::kNoNode ? code : EndWithStat();
   }
 
   Code GetData() {
     const Code code = Open();
     const bool watch = in_.Bool();
-    if (asker_.options.clickhouse_operations && path_ == kKeeperFlagsPath) {
+    if (context_.options.clickhouse_operations && path_ == kKeeperFlagsPath) {
       out_.Buffer(kKeeperFlags).Stat({.data_length = kKeeperFlags.size()});
       return Code::kOk;
     }
@@ -134,7 +134,7 @@ class Reading {
       out_.Buffer(node_.null_data ? std::nullopt : std::optional(node_.data));
     }
     EndWithStat();
-    WatchIf(watch, asker_.watches.data);
+    WatchIf(watch, context_.watches.data);
     return Code::kOk;
   }
 
@@ -146,7 +146,7 @@ class Reading {
     if (filter > ListFilter::kEphemeral) return Code::kBadArguments;
     multi_ ? ListOnce(filter) : List(filter);
     if (op != Op::kGetChildren) EndWithStat();
-    WatchIf(watch, asker_.watches.children);
+    WatchIf(watch, context_.watches.children);
     return Code::kOk;
   }
 
@@ -204,7 +204,7 @@ class Reading {
   Code GetEphemerals() {
     std::string_view prefix = in_.Buffer().value_or("");
     if (Trim(prefix).empty() || Trim(prefix) == "/") prefix = {};
-    const auto owner = static_cast<std::int64_t>(asker_.session.value);
+    const auto owner = static_cast<std::int64_t>(context_.session.value);
     const coord::ZnodeTree::Ephemerals& all = tree_.ephemerals();
     const std::size_t place = out_.Later();
     std::size_t count = 0;
@@ -221,7 +221,7 @@ class Reading {
     while (const std::optional<Op> op = in_.NextOfMulti()) {
       const bool keepers = *op == Op::kExists || *op == Op::kGetChildren2 || *op == Op::kFilteredList;
       const bool fits =
-          *op == Op::kGetData || *op == Op::kGetChildren || (keepers && asker_.options.clickhouse_operations);
+          *op == Op::kGetData || *op == Op::kGetChildren || (keepers && context_.options.clickhouse_operations);
       if (!fits || failed()) return Code::kMarshalling;
       const std::size_t before = out_.size();
       out_.PartOfMulti(*op);
@@ -238,7 +238,7 @@ class Reading {
     path_ = in_.Text();
     const std::int32_t mode = in_.Int();
     if (!in_.ok() || mode < 0 || mode > 1) return Code::kMarshalling;
-    WatchForGood(asker_, path_, mode == 0 ? WatchMode::kPersistent : WatchMode::kRecursive);
+    WatchForGood(context_, path_, mode == 0 ? WatchMode::kPersistent : WatchMode::kRecursive);
     out_.Int(Code::kOk);
     return Code::kOk;
   }
@@ -249,14 +249,14 @@ class Reading {
     const std::int32_t which = in_.Int();
     if (which < kChildWatchers || which > kAnyWatchers) return Code::kMarshalling;
     const auto find = [&](WatchTable& table) {
-      return op == Op::kRemoveWatches ? table.Remove(path_, asker_.connection) : table.by_path().contains(path_);
+      return op == Op::kRemoveWatches ? table.Remove(path_, context_.connection) : table.by_path().contains(path_);
     };
-    const bool children = which != kDataWatchers && find(asker_.watches.children);
-    const bool data = which != kChildWatchers && find(asker_.watches.data);
+    const bool children = which != kDataWatchers && find(context_.watches.children);
+    const bool data = which != kChildWatchers && find(context_.watches.data);
     return children || data ? Code::kOk : Code::kNoWatcher;
   }
 
-  const Asker& asker_;
+  const ReadContext& context_;
   const coord::ZnodeTree& tree_;
   JuteReader in_;
   JuteWriter& out_;
@@ -271,10 +271,10 @@ class Reading {
 };
 
 // Returns the work that the read would take, or more than `work_max` if it would exceed that.
-std::size_t MeasureRead(const Asker& asker, Op op, std::string_view body, std::size_t work_max) {
+std::size_t MeasureRead(const ReadContext& context, Op op, std::string_view body, std::size_t work_max) {
   std::string discarded;
   JuteWriter out(&discarded);
-  Reading reading(asker, body, &out, work_max, Reading::Mode::kMeasure);
+  Reading reading(context, body, &out, work_max, Reading::Mode::kMeasure);
   reading.Answer(op);
   return reading.work();
 }
@@ -310,29 +310,29 @@ bool ReadsData(Op op) {
          op == Op::kFilteredList || op == Op::kGetEphemerals || op == Op::kMultiRead;
 }
 
-std::optional<Code> AnswerRead(const Asker& asker, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
+std::optional<Code> AnswerRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
                                std::size_t* work) {
-  const std::size_t work_max = may_be_long ? asker.options.answer_bytes_max : kShortAnswerBytes;
+  const std::size_t work_max = may_be_long ? context.options.answer_bytes_max : kShortAnswerBytes;
   if (may_be_long && op == Op::kMultiRead) {
     // A small request can ask for a huge answer. Refuse it before building any of it, or else allocate it once.
-    const std::size_t bytes = MeasureRead(asker, op, body, work_max);
+    const std::size_t bytes = MeasureRead(context, op, body, work_max);
     if (bytes > work_max) {
       *work += bytes;
       return Code::kMarshalling;
     }
     out->Reserve(bytes);
   }
-  Reading reading(asker, body, out, work_max, Reading::Mode::kAnswer);
+  Reading reading(context, body, out, work_max, Reading::Mode::kAnswer);
   const Code code = reading.Answer(op);
   *work += reading.work();
   return may_be_long || reading.work() <= kShortAnswerBytes ? std::optional(code) : std::nullopt;
 }
 
-bool IsLongRead(const Asker& asker, Op op, std::string_view body) {
-  return ReadsData(op) && MeasureRead(asker, op, body, kShortAnswerBytes) > kShortAnswerBytes;
+bool IsLongRead(const ReadContext& context, Op op, std::string_view body) {
+  return ReadsData(op) && MeasureRead(context, op, body, kShortAnswerBytes) > kShortAnswerBytes;
 }
 
-Code RestoreWatches(const Asker& asker, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed) {
+Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed) {
   using Type = coord::ZnodeEvent::Type;
   JuteReader in(body);
   const Revision seen = in.Long();
@@ -342,23 +342,23 @@ Code RestoreWatches(const Asker& asker, Op op, std::string_view body, std::vecto
   const auto& [data, absent, children, persistent, recursive] = lists;
   const auto restore = [&](std::string_view path, bool fires, Type type, WatchTable& table) {
     if (fires) return missed->push_back({type, std::string(path), nullptr});
-    table.Add(path, asker.connection, WatchMode::kOnce);
+    table.Add(path, context.connection, WatchMode::kOnce);
   };
   for (const std::string_view path : data) {
-    const std::optional<coord::Znode> node = asker.tree.Find(path);
-    restore(path, !node || node->mzxid > seen, node ? Type::kDataChanged : Type::kDeleted, asker.watches.data);
+    const std::optional<coord::Znode> node = context.tree.Find(path);
+    restore(path, !node || node->mzxid > seen, node ? Type::kDataChanged : Type::kDeleted, context.watches.data);
   }
   for (const std::string_view path : absent) {
-    restore(path, asker.tree.Find(path).has_value(), Type::kCreated, asker.watches.data);
+    restore(path, context.tree.Find(path).has_value(), Type::kCreated, context.watches.data);
   }
   for (const std::string_view path : children) {
     if (QUORATE_BUG(zk_child_watches_not_restored)) break;
-    const std::optional<coord::Znode> node = asker.tree.Find(path);
-    const bool fires = !node || asker.tree.CountsOf(path, *node).pzxid > seen;
-    restore(path, fires, node ? Type::kChildrenChanged : Type::kDeleted, asker.watches.children);
+    const std::optional<coord::Znode> node = context.tree.Find(path);
+    const bool fires = !node || context.tree.CountsOf(path, *node).pzxid > seen;
+    restore(path, fires, node ? Type::kChildrenChanged : Type::kDeleted, context.watches.children);
   }
-  for (const std::string_view path : persistent) WatchForGood(asker, path, WatchMode::kPersistent);
-  for (const std::string_view path : recursive) WatchForGood(asker, path, WatchMode::kRecursive);
+  for (const std::string_view path : persistent) WatchForGood(context, path, WatchMode::kPersistent);
+  for (const std::string_view path : recursive) WatchForGood(context, path, WatchMode::kRecursive);
   return Code::kOk;
 }
 

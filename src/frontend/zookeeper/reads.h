@@ -16,7 +16,7 @@ namespace quorate::frontend::zookeeper {
 
 bool IsRead(Op op);
 
-struct Asker {
+struct ReadContext {
   const Options& options;
   const coord::ZnodeTree& tree;
   Watches& watches;
@@ -31,13 +31,13 @@ inline constexpr std::size_t kShortAnswerBytes = 8 << 10;
 // Writes the body of the answer, which means nothing unless the code is kOk. Not for the two that RestoreWatches has.
 // If the answer is long and `may_be_long` is false, it stops early, sets no watch and returns nothing.
 // Adds the bytes that it wrote or skipped to `work`.
-std::optional<Code> AnswerRead(const Asker& asker, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
+std::optional<Code> AnswerRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
                                std::size_t* work);
 // Whether the answer would be long now. It has no effect.
-bool IsLongRead(const Asker& asker, Op op, std::string_view body);
+bool IsLongRead(const ReadContext& context, Op op, std::string_view body);
 // Whether the size of the answer depends on the tree.
 bool ReadsData(Op op);
 // setWatches and setWatches2: sets those that would not have fired meanwhile, and gives the events of the others.
-Code RestoreWatches(const Asker& asker, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed);
+Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed);
 
 }  // namespace quorate::frontend::zookeeper

@@ -201,7 +201,7 @@ void Service::KeepWithinMemory() {
   while (watches_.data.bytes() + watches_.children.bytes() > options_.watch_bytes_max) {
     DropLargest(
         [this](const Connection& one) {
-          return watches_.data.HeldBy(one.id()).bytes + watches_.children.HeldBy(one.id()).bytes;
+          return watches_.data.WatchesOf(one.id()).bytes + watches_.children.WatchesOf(one.id()).bytes;
         },
         "watches take too much memory, and this one's most");
   }

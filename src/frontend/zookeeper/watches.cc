@@ -17,20 +17,20 @@ void WatchTable::Add(std::string_view path, ConnectionId watcher, WatchMode mode
     SetRecursive(watched->first, watcher, mode == WatchMode::kRecursive);
   watch->second = mode;
   if (!fresh) return;
-  Held& held = by_watcher_[watcher];
-  held.paths.insert(watched->first);
-  held.bytes += kWatchBytes + path.size();
+  WatcherState& state = by_watcher_[watcher];
+  state.paths.insert(watched->first);
+  state.bytes += kWatchBytes + path.size();
   bytes_ += kWatchBytes + path.size();
   ++size_;
 }
 
 bool WatchTable::Remove(std::string_view path, ConnectionId watcher) {
-  const auto held = by_watcher_.find(watcher);
-  if (held == by_watcher_.end() || held->second.paths.erase(path) == 0) return false;
-  held->second.bytes -= kWatchBytes + path.size();
+  const auto state = by_watcher_.find(watcher);
+  if (state == by_watcher_.end() || state->second.paths.erase(path) == 0) return false;
+  state->second.bytes -= kWatchBytes + path.size();
   bytes_ -= kWatchBytes + path.size();
   --size_;
-  if (held->second.paths.empty()) by_watcher_.erase(held);
+  if (state->second.paths.empty()) by_watcher_.erase(state);
   const auto watched = by_path_.find(path);
   if (watched->second.at(watcher) == WatchMode::kRecursive) SetRecursive(watched->first, watcher, false);
   watched->second.erase(watcher);
@@ -48,7 +48,7 @@ void WatchTable::SetRecursive(std::string_view path, ConnectionId watcher, bool 
 }
 
 void WatchTable::RemoveAll(ConnectionId watcher) {
-  while (!HeldBy(watcher).paths.empty()) Remove(*HeldBy(watcher).paths.rbegin(), watcher);
+  while (!WatchesOf(watcher).paths.empty()) Remove(*WatchesOf(watcher).paths.rbegin(), watcher);
 }
 
 void WatchTable::Fire(std::string_view path, bool tell_recursive, std::vector<ConnectionId>* told) {
@@ -74,9 +74,9 @@ void WatchTable::Fire(std::string_view path, bool tell_recursive, std::vector<Co
   for (const ConnectionId watcher : over) Remove(path, watcher);
 }
 
-const WatchTable::Held& WatchTable::HeldBy(ConnectionId watcher) const {
-  const auto held = by_watcher_.find(watcher);
-  return held == by_watcher_.end() ? nothing_ : held->second;
+const WatchTable::WatcherState& WatchTable::WatchesOf(ConnectionId watcher) const {
+  const auto state = by_watcher_.find(watcher);
+  return state == by_watcher_.end() ? nothing_ : state->second;
 }
 
 }  // namespace quorate::frontend::zookeeper

@@ -23,7 +23,7 @@ enum class WatchMode : std::uint8_t { kOnce, kPersistent, kRecursive };
 class WatchTable {
  public:
   using ByPath = std::map<std::string, absl::btree_map<ConnectionId, WatchMode>, std::less<>>;
-  struct Held {
+  struct WatcherState {
     absl::btree_set<std::string_view, std::less<>> paths;  // keys of ByPath
     std::uint64_t bytes = 0;
   };
@@ -35,7 +35,7 @@ class WatchTable {
   void Fire(std::string_view path, bool tell_recursive, std::vector<ConnectionId>* told);
 
   const ByPath& by_path() const { return by_path_; }
-  const Held& HeldBy(ConnectionId watcher) const;
+  const WatcherState& WatchesOf(ConnectionId watcher) const;
   std::uint64_t size() const { return size_; }
   std::uint64_t bytes() const { return bytes_; }  // of memory, about
 
@@ -45,8 +45,8 @@ class WatchTable {
   ByPath by_path_;
   // The recursive watches once more, so that an event does not visit the other watches of its ancestors.
   absl::btree_map<std::string_view, absl::btree_set<ConnectionId>> recursive_;  // by keys of ByPath
-  absl::btree_map<ConnectionId, Held> by_watcher_;
-  const Held nothing_ = {};
+  absl::btree_map<ConnectionId, WatcherState> by_watcher_;
+  const WatcherState nothing_ = {};
   std::uint64_t size_ = 0, bytes_ = 0;
 };
 

@@ -21,8 +21,8 @@ constexpr std::size_t kSyncSecondsKept = 60;
 constexpr std::int64_t kNsPerMs = 1'000'000;
 
 // `since` is when `holds` last became true.
-void Track(bool holds, std::uint64_t now_ns, std::optional<std::uint64_t>* since) {
-  *since = holds ? std::optional(since->value_or(now_ns)) : std::nullopt;
+void Track(bool condition, std::uint64_t now_ns, std::optional<std::uint64_t>* since) {
+  *since = condition ? std::optional(since->value_or(now_ns)) : std::nullopt;
 }
 
 void TakeStore(const coord::Machine& machine, Vitals* own) {
@@ -78,12 +78,12 @@ Pulse::Pulse(Sources sources)
       exchange_(sources_.links, sources_.group, sources_.clock, [this] { return Own(); }) {}
 
 void Pulse::Look(std::uint64_t now_ns) {
-  const std::pair standing(sources_.backend.cluster().leader, sources_.transport.counters().links_open);
-  Track(!standing.first, now_ns, &leaderless_ns_);
+  const std::pair state(sources_.backend.cluster().leader, sources_.transport.counters().links_open);
+  Track(!state.first, now_ns, &leaderless_ns_);
   sources_.meter.Watching(now_ns, sources_.backend.machine().watches().size());
   const bool due = now_ns >= next_beat_ns_;
   if (due) Beat(now_ns);
-  if (std::exchange(told_, standing) != standing || due) exchange_.TellAll();
+  if (std::exchange(told_, state) != state || due) exchange_.TellAll();
 }
 
 void Pulse::Beat(std::uint64_t now_ns) {

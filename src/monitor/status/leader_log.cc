@@ -22,15 +22,15 @@ std::string Enumerate(const std::vector<std::string>& parts, std::string_view be
 
 }  // namespace
 
-LeaderLog::Trouble::Word LeaderLog::Trouble::See(std::uint64_t now_ns, bool holds) {
-  if (holds && !since_ns_.has_value()) {
+LeaderLog::Trouble::Word LeaderLog::Trouble::See(std::uint64_t now_ns, bool active) {
+  if (active && !since_ns_.has_value()) {
     since_ns_ = now_ns;
     next_ns_ = now_ns + kPatienceNs;
     told_ = false;
   }
   if (!since_ns_.has_value()) return Word::kNone;
   lasted_ns_ = now_ns - *since_ns_;
-  if (!holds) {
+  if (!active) {
     since_ns_.reset();
     return told_ ? Word::kOver : Word::kNone;
   }
@@ -51,9 +51,9 @@ std::vector<LeaderLog::Line> LeaderLog::See(std::uint64_t now_ns, const View& vi
                                          : "this member votes now"});
   }
   SeeLeader(now_ns, view, &lines);
-  const auto tell = [&](Trouble& trouble, bool holds, const std::string& what, const std::string& why,
+  const auto tell = [&](Trouble& trouble, bool active, const std::string& what, const std::string& why,
                         const std::string& over) {
-    const Trouble::Word word = trouble.See(now_ns, holds);
+    const Trouble::Word word = trouble.See(now_ns, active);
     if (word == Trouble::Word::kGoesOn) lines.push_back({true, what + " since " + trouble.length() + ": " + why});
     if (word == Trouble::Word::kOver) lines.push_back({false, over + ", after " + trouble.length()});
   };

@@ -51,7 +51,7 @@ class LeaderLog {
   class Trouble {
    public:
     enum class Word { kNone, kGoesOn, kOver };
-    Word See(std::uint64_t now_ns, bool holds);
+    Word See(std::uint64_t now_ns, bool active);
     std::string length() const;  // "12 s", of the last See
 
    private:

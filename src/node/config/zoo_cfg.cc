@@ -106,7 +106,7 @@ void FillInClientPort(env::HostPort address, Properties& given, ServeFlags* flag
 }
 
 // A server that never had a client leaves snapshot.0. What cannot be listed may hold anything.
-bool HoldsZnodes(const std::string& folder) {
+bool HasZooKeeperData(const std::string& folder) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename().string();
@@ -119,7 +119,7 @@ Status CheckNothingIsLeftBehind(Properties& given, const ServeFlags& flags) {
   if (given.Take("awaitImport") || HasMemberData(flags.data_dir)) return Status::Ok();
   for (const char* const key : {"dataDir", "dataLogDir"}) {
     const auto directory = given.all().find(key);
-    if (directory == given.all().end() || !HoldsZnodes(directory->second.text + "/version-2")) continue;
+    if (directory == given.all().end() || !HasZooKeeperData(directory->second.text + "/version-2")) continue;
     return Status::FailedPrecondition(
         directory->second.text +
         "/version-2 holds ZooKeeper's data, and this member would serve an empty tree. To take it over, start with "

@@ -127,7 +127,7 @@ void Serving::OpenFronts() {
   frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
   frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
   frontend_options.auth.jwt = std::move(jwt_keys_);
-  across_.emplace(member_->spaces.manager(), member_->spaces.backends(), member_->spaces.transactions(),
+  cross_space_service_.emplace(member_->spaces.manager(), member_->spaces.backends(), member_->spaces.transactions(),
                   frontend_options);
   metered_.emplace(member_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
   member_->spaces.backups().OnAllSaved([this] { meter_.Saved(clock_.WallNs()); });
@@ -221,12 +221,12 @@ MetricsSources Serving::Sources() {
           *reactors_,
           [this] { return pulse_->Own(); },
           [this] {
-            Exposition across;
-            across_->AddMetrics(&across);
-            across.Gauge("quorate_access_warnings",
+            Exposition cross_space;
+            cross_space_service_->AddMetrics(&cross_space);
+            cross_space.Gauge("quorate_access_warnings",
                          "Groups of spaces in which one port of this member exposes what another protects.",
                          access_->warnings());
-            return across.Take() + (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
+            return cross_space.Take() + (zookeeper_ ? zookeeper_->Metrics() : "") + (consul_ ? consul_->Metrics() : "") +
                    space_endpoints_->Metrics();
           }};
 }

@@ -91,7 +91,7 @@ class Serving {
   env::PosixClock clock_;
   env::OsRandom random_;
   std::optional<Running> member_;
-  std::optional<spaces::AcrossService> across_;
+  std::optional<spaces::CrossSpaceService> cross_space_service_;
   LeaderCount leaders_;
   PeerTimes peer_times_;
   Meter meter_{clock_.MonotonicNs()};

@@ -22,7 +22,7 @@ WorkerThread::WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Li
       // The frontend outlives the listener, and cancels its own watches when it ends.
       backend_(hub, executor_,
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
-                [this](bool held) { reactor_.HoldReading(held); }}),
+                [this](bool paused) { reactor_.HoldReading(paused); }}),
       frontend_(backend_, executor_, random_, WithShortcuts(options, backend_)),
       space_router_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, registry, &backend_.bridge(),
              number),

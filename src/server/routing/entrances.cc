@@ -43,12 +43,12 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
   std::vector<std::string> Troubles() const override { return ports_.Troubles(); }
 
   std::string Metrics() const override {
-    const Accounts held = parts_.backends.accounts();
+    const Accounts accounts = parts_.backends.accounts();
     Exposition out;
     out.Gauge("quorate_spaces_in_use", "Spaces that have had a client at this node in the last seconds.",
               registry_.size());
     out.Gauge("quorate_spaces_watches", "Watches and waits for locks of these clients.",
-              held.at("watches and waits in spaces"));
+              accounts.at("watches and waits in spaces"));
     out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Troubles().size());
     AddOffloadMetrics(&out);
     return out.Take();

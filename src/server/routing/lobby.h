@@ -23,10 +23,10 @@ namespace quorate::server::spaces {
 class SpaceRegistry {
  public:
   struct Lease {
-    Lease(GroupId id, fleet::Backends::Way found) : group(id), way(std::move(found)) {}
+    Lease(GroupId id, fleet::Backends::Handle found) : group(id), access(std::move(found)) {}
 
     const GroupId group;
-    const fleet::Backends::Way way;
+    const fleet::Backends::Handle access;
     std::atomic<bool> deleted = false;
     std::uint64_t entered_ns = 0;
   };

@@ -7,7 +7,7 @@ namespace quorate::server::spaces {
 void Pipe::Hear(Word word, std::string_view data) {
   if (word == Word::kEnd || word == Word::kClose || input_.size() + data.size() > kWindowBytes) input_ended_ = true;
   if (word == Word::kData && !input_ended_) input_.append(data);
-  if (word == Word::kTaken) under_way_ -= std::min(under_way_, kTakenBytes);
+  if (word == Word::kTaken) in_flight_bytes_ -= std::min(in_flight_bytes_, kTakenBytes);
   if (word == Word::kClose) say_ = nullptr;
   Wake();
 }
@@ -23,9 +23,9 @@ net::IoResult Pipe::Read(std::span<char> into) {
 
 net::IoResult Pipe::Write(std::string_view from) {
   if (broken()) return {net::IoResult::State::kClosed};
-  const std::string_view part = from.substr(0, kWindowBytes - under_way_);
+  const std::string_view part = from.substr(0, kWindowBytes - in_flight_bytes_);
   if (!part.empty()) say_(Word::kData, part);
-  under_way_ += part.size();
+  in_flight_bytes_ += part.size();
   return {part.size() < from.size() ? net::IoResult::State::kWouldBlock : net::IoResult::State::kOk, part.size()};
 }
 
@@ -52,7 +52,7 @@ void Pipe::Close() {
 
 void Pipe::Wake() {
   if (!input_.empty() || input_ended_) Tell(std::move(reader_), &net::StreamEvents::OnReadable);
-  if (under_way_ < kWindowBytes || broken()) Tell(std::move(writer_), &net::StreamEvents::OnWritable);
+  if (in_flight_bytes_ < kWindowBytes || broken()) Tell(std::move(writer_), &net::StreamEvents::OnWritable);
 }
 
 void Pipe::Tell(std::shared_ptr<net::StreamEvents> who, void (net::StreamEvents::*what)()) {

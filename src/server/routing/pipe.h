@@ -47,7 +47,7 @@ class Pipe final : public net::Stream {
   Say say_;
   std::string input_;
   bool input_ended_ = false;
-  std::size_t under_way_ = 0, taken_ = 0;
+  std::size_t in_flight_bytes_ = 0, taken_ = 0;
   std::shared_ptr<net::StreamEvents> reader_, writer_;
   std::shared_ptr<const bool> open_ = std::make_shared<const bool>(true);
 };

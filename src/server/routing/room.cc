@@ -41,15 +41,15 @@ class SpaceFrontend::Visit final : public net::CallHandler {
       inner_ = owner_->frontend_->Open(path, *call_);
       return inner_ != nullptr;
     }
-    held_ = std::make_unique<Held>(Held{std::string(path)});
+    buffered_ = std::make_unique<BufferedCall>(BufferedCall{std::string(path)});
     return true;
   }
   bool may_write() const { return may_write_; }
   void GoOn() {
-    const std::unique_ptr<Held> held = std::move(held_);
-    if (call_ == nullptr || !Open(held->path)) return;
-    for (const std::string& message : held->messages) inner_->OnMessage(message);
-    if (held->half_closed) inner_->OnHalfClose();
+    const std::unique_ptr<BufferedCall> buffered = std::move(buffered_);
+    if (call_ == nullptr || !Open(buffered->path)) return;
+    for (const std::string& message : buffered->messages) inner_->OnMessage(message);
+    if (buffered->half_closed) inner_->OnHalfClose();
   }
   void End(const Status& why) {
     net::ServerCall* const call = call_;
@@ -59,7 +59,7 @@ class SpaceFrontend::Visit final : public net::CallHandler {
   }
   void Leave() {
     inner_.reset();
-    held_.reset();
+    buffered_.reset();
     if (owner_ == nullptr) return;
     std::vector<Visit*>& all = std::exchange(owner_, nullptr)->visits_;
     all[slot_] = all.back();
@@ -69,14 +69,14 @@ class SpaceFrontend::Visit final : public net::CallHandler {
 
   void OnMessage(std::string_view message) override {
     if (inner_ != nullptr) return inner_->OnMessage(message);
-    if (held_ == nullptr) return;
-    if (held_bytes > kHeldBytesMax) return End(coord::errors::TooManyRequests());
-    held_bytes += sizeof(std::string) + message.size();
-    held_->messages.emplace_back(message);
+    if (buffered_ == nullptr) return;
+    if (buffered_bytes > kBufferedBytesMax) return End(coord::errors::TooManyRequests());
+    buffered_bytes += sizeof(std::string) + message.size();
+    buffered_->messages.emplace_back(message);
   }
   void OnHalfClose() override {
     if (inner_ != nullptr) return inner_->OnHalfClose();
-    if (held_ != nullptr) held_->half_closed = true;
+    if (buffered_ != nullptr) buffered_->half_closed = true;
   }
   void OnWritable() override {
     if (inner_ != nullptr) inner_->OnWritable();
@@ -86,22 +86,22 @@ class SpaceFrontend::Visit final : public net::CallHandler {
   }
 
  private:
-  static constexpr std::size_t kHeldBytesMax = 64 << 20;
-  static inline thread_local std::size_t held_bytes = 0;  // by all rooms of a reactor: anybody can name more
+  static constexpr std::size_t kBufferedBytesMax = 64 << 20;
+  static inline thread_local std::size_t buffered_bytes = 0;  // by all rooms of a reactor: anybody can name more
 
-  struct Held {
+  struct BufferedCall {
     std::string path;
     std::vector<std::string> messages = {};
     bool half_closed = false;
-    ~Held() {
-      for (const std::string& message : messages) held_bytes -= sizeof(std::string) + message.size();
+    ~BufferedCall() {
+      for (const std::string& message : messages) buffered_bytes -= sizeof(std::string) + message.size();
     }
   };
 
   SpaceFrontend* owner_;
   std::size_t slot_;
   net::ServerCall* call_;  // null once it is over
-  std::unique_ptr<Held> held_;
+  std::unique_ptr<BufferedCall> buffered_;
   std::unique_ptr<net::CallHandler> inner_;
   bool may_write_ = false;  // false until the call has reached the frontend
 };
@@ -112,16 +112,16 @@ SpaceFrontend::~SpaceFrontend() {
 
 void SpaceFrontend::Furnish(frontend::etcd::Wiring like, std::shared_ptr<SpaceRegistry::Lease> lease) {
   lease_ = std::move(lease);
-  coord::Backend* backend = lease_ == nullptr ? &like.backend : lease_->way.backend.get();
+  coord::Backend* backend = lease_ == nullptr ? &like.backend : lease_->access.backend.get();
   if (lease_ != nullptr) {
     like.options.space = lease_->group;
     like.options.node = &like.backend;
-    like.options.shortcuts = &lease_->way.fast_path;
+    like.options.shortcuts = &lease_->access.fast_path;
   }
-  if (lease_ != nullptr && lease_->way.hub != nullptr) {
-    across_ = std::make_shared<edge::WorkerBackend>(*lease_->way.hub, lease_->way.fast_path, like.executor, window_);
-    backend = across_.get();
-    like.options.shortcuts = across_.get();
+  if (lease_ != nullptr && lease_->access.hub != nullptr) {
+    worker_backend_ = std::make_shared<edge::WorkerBackend>(*lease_->access.hub, lease_->access.fast_path, like.executor, window_);
+    backend = worker_backend_.get();
+    like.options.shortcuts = worker_backend_.get();
   }
   frontend_ =
       std::make_unique<frontend::etcd::EtcdFrontend>(*backend, like.executor, like.random, std::move(like.options));
@@ -143,7 +143,7 @@ void SpaceFrontend::EndOverdueCalls() {
 
 std::unique_ptr<net::CallHandler> SpaceFrontend::Open(std::string_view path, net::ServerCall& call) {
   age_ = 0;
-  if (across_ != nullptr) DrawToSpace(call);
+  if (worker_backend_ != nullptr) DrawToSpace(call);
   auto visit = std::make_unique<Visit>(*this, call);
   return visit->Open(path) ? std::move(visit) : nullptr;
 }
@@ -151,7 +151,7 @@ std::unique_ptr<net::CallHandler> SpaceFrontend::Open(std::string_view path, net
 // A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
 void SpaceFrontend::DrawToSpace(net::ServerCall& call) {
   constexpr std::uint64_t kTellEvery = 16;
-  edge::MainThreadHub& hub = *lease_->way.hub;
+  edge::MainThreadHub& hub = *lease_->access.hub;
   call.Prefer(hub.reactor);
   if (calls_++ % kTellEvery == 0) hub.asked_from = reactor_;
 }
@@ -172,9 +172,9 @@ int SpaceFrontend::Age() {
 
 bool SpaceFrontend::Dismantle() {
   frontend_.reset();
-  if (across_ == nullptr) return true;
-  if (!across_->idle()) return false;
-  edge::WorkerBackend::Retire(std::move(across_), std::move(lease_));
+  if (worker_backend_ == nullptr) return true;
+  if (!worker_backend_->idle()) return false;
+  edge::WorkerBackend::Retire(std::move(worker_backend_), std::move(lease_));
   return true;
 }
 

@@ -48,7 +48,7 @@ class SpaceFrontend {
   edge::Window* const window_;
   const std::size_t reactor_;
   std::shared_ptr<SpaceRegistry::Lease> lease_;
-  std::shared_ptr<edge::WorkerBackend> across_;
+  std::shared_ptr<edge::WorkerBackend> worker_backend_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::vector<Visit*> visits_;
   std::vector<Page> waiting_pages_;

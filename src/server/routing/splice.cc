@@ -50,13 +50,13 @@ void Splice::Join(std::unique_ptr<Pipe> pipe) {
   pipe_ = std::move(pipe);
   ways_[0].from = ways_[1].to = client_.get();
   ways_[1].from = ways_[0].to = pipe_.get();
-  for (Way& way : ways_) {
-    way.of = this;
-    way.from->WaitReadable({shared_from_this(), &way});
+  for (Direction& direction : ways_) {
+    direction.of = this;
+    direction.from->WaitReadable({shared_from_this(), &direction});
   }
 }
 
-void Splice::Way::OnReadable() {
+void Splice::Direction::OnReadable() {
   if (!of->open()) return;
   const std::span<char> buffer = of->reactor_.read_buffer();
   const net::IoResult got = from->Read(buffer);
@@ -65,7 +65,7 @@ void Splice::Way::OnReadable() {
   OnWritable();
 }
 
-void Splice::Way::OnWritable() {
+void Splice::Direction::OnWritable() {
   if (!of->open()) return;
   const net::IoResult put = unwritten.empty() ? net::IoResult() : to->Write(unwritten);
   if (put.state == net::IoResult::State::kClosed) return to == of->client_.get() ? of->Close() : End();
@@ -75,7 +75,7 @@ void Splice::Way::OnWritable() {
   from->WaitReadable({of->shared_from_this(), this});
 }
 
-void Splice::Way::End() {
+void Splice::Direction::End() {
   ended = true;
   if (!to->EndWrites() || (of->ways_[0].ended && of->ways_[1].ended)) of->Close();
 }

@@ -31,7 +31,7 @@ class Splice final : public std::enable_shared_from_this<Splice>, private net::S
   void Close();
 
  private:
-  struct Way final : net::StreamEvents {
+  struct Direction final : net::StreamEvents {
     void OnReadable() override;
     void OnWritable() override;
     void End();
@@ -52,7 +52,7 @@ class Splice final : public std::enable_shared_from_this<Splice>, private net::S
   std::unique_ptr<Pipe> pipe_;
   const Tell over_;
   Tell greeted_;
-  std::array<Way, 2> ways_;
+  std::array<Direction, 2> ways_;
   bool was_broken_ = false;
 };
 

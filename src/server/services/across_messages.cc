@@ -51,18 +51,18 @@ std::string EncodeRunAnswer(txn::TransactionAnswer answer, const std::vector<Nam
   return wire.SerializeAsString();
 }
 
-v1::HeldPart HeldPartOf(const txn::HeldPart& part) {
+v1::HeldPart HeldPartToProto(const txn::PreparedPart& part) {
   v1::HeldPart wire;
   wire.set_id(part.id);
   wire.set_space(part.space);
   wire.set_since_ms(part.since_ms);
   wire.set_commit(part.record_attempt != 0 ? "databases" : part.classic ? "classic" : "one-round");
   for (const std::string& space : part.spaces) wire.add_spaces(space);
-  for (const txn::HeldPart::Keys& held : part.keys) {
+  for (const txn::PreparedPart::Keys& range : part.keys) {
     v1::HeldPart::Keys& keys = *wire.add_keys();
-    keys.set_key(held.key);
-    keys.set_range_end(held.end);
-    keys.set_written(held.written);
+    keys.set_key(range.key);
+    keys.set_range_end(range.end);
+    keys.set_written(range.written);
   }
   return wire;
 }

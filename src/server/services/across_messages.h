@@ -22,6 +22,6 @@ Result<txn::Part> TakePart(v1::Part& wire, const NamedGroup& space, std::size_t 
 // A part's responses that would take it beyond `bytes_max` (0: none) are left out: it has happened, and must be told.
 std::string EncodeRunAnswer(txn::TransactionAnswer answer, const std::vector<NamedGroup>& spaces,
                             std::uint64_t bytes_max);
-v1::HeldPart HeldPartOf(const txn::HeldPart& part);  // but for the member's name
+v1::HeldPart HeldPartToProto(const txn::PreparedPart& part);  // but for the member's name
 
 }  // namespace quorate::server::spaces

@@ -18,12 +18,12 @@
 namespace quorate::server::spaces {
 namespace {
 
-constexpr std::uint64_t kAcrossPatienceNs = 7'000'000'000;  // then the caller had better ask another member
+constexpr std::uint64_t kCrossSpaceTimeoutNs = 7'000'000'000;  // then the caller had better ask another member
 constexpr std::uint64_t kWeighingNs = 1'000'000'000;
 constexpr std::uint64_t kUnreservedBytesMax = 16 << 10;
 
 // One call, until its answer.
-struct AcrossAsking {
+struct CrossSpaceRpc {
   coord::RequestContext context;
   NamedGroup own;
   bool bound = false;
@@ -36,7 +36,7 @@ struct AcrossAsking {
   txn::Transaction transaction = {};  // that is made of them
 };
 
-Result<txn::RecordName> RecordOf(const AcrossAsking& call, const std::string& id, std::uint32_t attempt) {
+Result<txn::RecordName> RecordOf(const CrossSpaceRpc& call, const std::string& id, std::uint32_t attempt) {
   if (call.own.group != coord::kSystemGroup) {
     return Status::FailedPrecondition("quorate: a transaction of databases and several spaces is begun in default");
   }
@@ -48,7 +48,7 @@ Result<txn::RecordName> RecordOf(const AcrossAsking& call, const std::string& id
 
 }  // namespace
 
-class AcrossService::Impl {
+class CrossSpaceService::Impl {
  public:
   Impl(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
        const frontend::etcd::Options& ports)
@@ -64,13 +64,13 @@ class AcrossService::Impl {
   const fleet::TransactionCounts& counts() const { return transactions_.counts(); }
 
  private:
-  using Call = std::shared_ptr<AcrossAsking>;
+  using Call = std::shared_ptr<CrossSpaceRpc>;
 
   template <class Request>
   void Serve(const char* method, void (Impl::*answer)(Request&, const Call&)) {
     const auto take = [this, answer](const coord::RequestContext& context, const std::string& encoded,
                                      std::function<void(Result<std::string>)> done) {
-      const frontend::etcd::AcrossCall asked = frontend::etcd::ReadAcrossCall(encoded);
+      const frontend::etcd::CrossSpaceCall asked = frontend::etcd::DecodeCrossSpaceCall(encoded);
       const coord::Space* row = manager_.context().table().Find(asked.own);
       if (row == nullptr && asked.own != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
       Request request;
@@ -78,7 +78,7 @@ class AcrossService::Impl {
         return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
       }
       NamedGroup own{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, asked.own};
-      (this->*answer)(request, std::make_shared<AcrossAsking>(AcrossAsking{context, std::move(own), asked.bound,
+      (this->*answer)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{context, std::move(own), asked.bound,
                                                                            std::string(asked.certificate),
                                                                            asked.reserved, std::move(done)}));
     };
@@ -120,12 +120,12 @@ class AcrossService::Impl {
 
   void ListHeld(v1::ListHeldRequest& /*request*/, const Call& call) {
     const bool all = call->own.group == coord::kSystemGroup;
-    transactions_.List(all ? std::nullopt : std::optional(call->own.group), [this, call, all](txn::HeldParts held) {
+    transactions_.List(all ? std::nullopt : std::optional(call->own.group), [this, call, all](txn::PreparedParts held) {
       const fleet::Nodes nodes = manager_.repairer().nodes();
       v1::ListHeldResponse response;
-      for (txn::HeldPart& part : held.parts) {
+      for (txn::PreparedPart& part : held.parts) {
         if (!all) part.spaces = {part.space};
-        v1::HeldPart& shown = *response.add_parts() = HeldPartOf(part);
+        v1::HeldPart& shown = *response.add_parts() = HeldPartToProto(part);
         shown.set_asked(NameOfNode(nodes, part.asked));
       }
       for (const std::string& space : held.unheard) response.add_unheard(space);
@@ -186,7 +186,7 @@ class AcrossService::Impl {
         });
   }
 
-  coord::Credential WhoAsks(const AcrossAsking& call, const txn::Part& part, const std::string& token) {
+  coord::Credential WhoAsks(const CrossSpaceRpc& call, const txn::Part& part, const std::string& token) {
     if (!token.empty()) {
       const auto [who, signed_in] = tokens_->ShowAnywhere(token);
       return !signed_in || signed_in == part.group ? who : coord::BadToken();
@@ -196,8 +196,8 @@ class AcrossService::Impl {
     return user.empty() ? coord::Credential() : coord::ShownUser{std::move(user)};
   }
 
-  std::uint64_t DeadlineOf(const AcrossAsking& call) const {
-    const std::uint64_t latest = manager_.context().node.clock.MonotonicNs() + kAcrossPatienceNs;
+  std::uint64_t DeadlineOf(const CrossSpaceRpc& call) const {
+    const std::uint64_t latest = manager_.context().node.clock.MonotonicNs() + kCrossSpaceTimeoutNs;
     return call.context.deadline_ns == 0 ? latest : std::min(call.context.deadline_ns, latest);
   }
 
@@ -217,13 +217,13 @@ class AcrossService::Impl {
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-AcrossService::AcrossService(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
+CrossSpaceService::CrossSpaceService(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
                              const frontend::etcd::Options& ports)
     : impl_(std::make_unique<Impl>(manager, spaces, transactions, ports)) {}
 
-AcrossService::~AcrossService() = default;
+CrossSpaceService::~CrossSpaceService() = default;
 
-void AcrossService::AddMetrics(Exposition* out) const {
+void CrossSpaceService::AddMetrics(Exposition* out) const {
   const fleet::TransactionCounts& counts = impl_->counts();
   out->Counters("quorate_transactions_across_total", "transactions across spaces that this member was asked for",
                 "answer",
@@ -237,9 +237,9 @@ void AcrossService::AddMetrics(Exposition* out) const {
   out->Counter("quorate_transactions_resolved_total", "parts that this member has ended for another",
                static_cast<double>(counts.resolved));
   out->Gauge("quorate_transactions_held", "parts that hold keys in the spaces that this member leads",
-             static_cast<double>(counts.held));
+             static_cast<double>(counts.lock_holders));
   out->Gauge("quorate_transactions_oldest_held_seconds", "for how long the oldest of them has",
-             static_cast<double>(counts.oldest_held_ms) / 1e3);
+             static_cast<double>(counts.oldest_lock_ms) / 1e3);
 }
 
 }  // namespace quorate::server::spaces

@@ -24,12 +24,12 @@ class Exposition;
 
 namespace quorate::server::spaces {
 
-class AcrossService {
+class CrossSpaceService {
  public:
   // `ports`: what the frontends are made with, for their limits and their kind of tokens.
-  AcrossService(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
+  CrossSpaceService(fleet::SpaceManager& manager, coord::Spaces& spaces, fleet::Transactions& transactions,
                 const frontend::etcd::Options& ports);
-  ~AcrossService();
+  ~CrossSpaceService();
 
   void AddMetrics(Exposition* out) const;
 

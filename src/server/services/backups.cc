@@ -16,7 +16,7 @@ namespace quorate::server::spaces {
 namespace {
 
 // Longer than the default limit of a transaction with databases, so a backup outlasts one whose program has died.
-constexpr std::uint64_t kOldHoldsWaitNs = 35'000'000'000;
+constexpr std::uint64_t kIntentLockWaitNs = 35'000'000'000;
 // The first gate lapses soon, so that a failed pin or the death of this node stops transactions only briefly.
 constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
 constexpr std::uint64_t kNsPerMs = 1'000'000;
@@ -93,7 +93,7 @@ class BackupServiceImpl final : public Backups {
     const std::uint64_t now_ns = space_context_.now_ns();
     const std::uint64_t left_ns =
         context.deadline_ns == 0 ? UINT64_MAX : std::max(context.deadline_ns, now_ns) - now_ns;
-    const std::uint64_t wait_until_ns = now_ns + std::min(kOldHoldsWaitNs, left_ns / 4 * 3);
+    const std::uint64_t wait_until_ns = now_ns + std::min(kIntentLockWaitNs, left_ns / 4 * 3);
     const auto choose = [this, request, wait_until_ns, answer](const fleet::Reports& reports) {
       const Result<v1::BackupParts> parts = Choose(request, reports);
       if (!parts.ok()) return answer(parts.status());

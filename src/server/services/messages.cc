@@ -42,7 +42,7 @@ v1::SpaceRequest SettingsOf(const coord::Space& space) {
   settings.set_copies(space.replica_count);
   std::string& nodes = *settings.mutable_nodes();
   for (const std::string& node : space.nodes) nodes.append(nodes.empty() ? "" : ",").append(node);
-  settings.set_across_zones(space.across_zones);
+  settings.set_across_zones(space.distinct_zones);
   settings.set_quota_bytes(space.quota_bytes);
   settings.set_listen(PortsOf(Wire::kEtcd, space));
   settings.set_listen_zookeeper(PortsOf(Wire::kZooKeeper, space));
@@ -93,7 +93,7 @@ Status TakeSettings(const v1::SpaceRequest& asked, coord::Space& space) {
   const std::vector<std::string_view> nodes = SplitList(asked.nodes());
   if (asked.has_nodes()) space.nodes.assign(nodes.begin(), nodes.end());
   if (asked.copies() != 0) space.replica_count = asked.copies();
-  if (asked.has_across_zones()) space.across_zones = asked.across_zones();
+  if (asked.has_across_zones()) space.distinct_zones = asked.across_zones();
   if (asked.has_quota_bytes()) space.quota_bytes = asked.quota_bytes();
   if (asked.has_listen()) RETURN_IF_ERROR(TakePorts(Wire::kEtcd, asked.listen(), space));
   if (asked.has_listen_zookeeper()) RETURN_IF_ERROR(TakePorts(Wire::kZooKeeper, asked.listen_zookeeper(), space));

@@ -63,15 +63,15 @@ void Pins::Read(const v1::ReadPartRequest& request, PartStream::Given done) {
   const GroupId group(request.part().space_id());
   const auto backup = backups_.find(request.part().pin());
   if (backup == backups_.end() || !backup->second.parts.contains(group)) return done(NotPinned());
-  Held& held = backup->second.parts.at(group);
-  if (held.reader || held.offset != request.offset()) return done(NotPinned());
-  held.reader = std::move(done);
-  held.stream->Next([this, &held, &parts = backup->second.parts, group](Result<PartStream::Piece> piece) {
-    const PartStream::Given reader = std::exchange(held.reader, nullptr);
+  PinnedPart& pinned = backup->second.parts.at(group);
+  if (pinned.reader || pinned.offset != request.offset()) return done(NotPinned());
+  pinned.reader = std::move(done);
+  pinned.stream->Next([this, &pinned, &parts = backup->second.parts, group](Result<PartStream::Piece> piece) {
+    const PartStream::Given reader = std::exchange(pinned.reader, nullptr);
     if (piece.ok() && !piece->last) {
-      held.offset += piece->bytes.size();
+      pinned.offset += piece->bytes.size();
     } else {  // it must not go while it is calling
-      manager_.context().node.executor.Post([read = std::make_shared<Held>(std::move(held))] {});
+      manager_.context().node.executor.Post([read = std::make_shared<PinnedPart>(std::move(pinned))] {});
       parts.erase(group);
     }
     reader(std::move(piece));
@@ -84,8 +84,8 @@ void Pins::Keep(std::uint64_t pin) {
 
 void Pins::OnReplicaStopping(fleet::Replica& replica) {
   for (auto& [pin, backup] : backups_) {
-    const auto held = backup.parts.extract(replica.spec().group);
-    if (held && held.mapped().reader) held.mapped().reader(NotPinned());
+    const auto pinned = backup.parts.extract(replica.spec().group);
+    if (pinned && pinned.mapped().reader) pinned.mapped().reader(NotPinned());
   }
 }
 

@@ -29,7 +29,7 @@ class Pins final : private fleet::ReplicaSetObserver {
   void Tick();
 
  private:
-  struct Held {
+  struct PinnedPart {
     std::shared_ptr<const void> main_thread_pin;
     std::unique_ptr<PartStream> stream;
     std::uint64_t offset = 0;
@@ -37,7 +37,7 @@ class Pins final : private fleet::ReplicaSetObserver {
   };
   struct Backup {
     std::uint64_t until_ns = 0;
-    std::map<GroupId, Held> parts;
+    std::map<GroupId, PinnedPart> parts;
   };
 
   void OnReplicaStopping(fleet::Replica& replica) override;

@@ -147,7 +147,7 @@ Facts::Load Facts::CountLoad() const {
     if (connection->closed()) continue;
     ++load.connections;
     load.outstanding += connection->outstanding();
-    if (!watches().data.HeldBy(id).paths.empty()) ++load.watching;
+    if (!watches().data.WatchesOf(id).paths.empty()) ++load.watching;
   }
   return load;
 }
@@ -200,7 +200,7 @@ PathsBySession Facts::Ephemerals() const {
 PathsBySession Facts::WatchesBySession() const {
   PathsBySession paths;
   for (const auto& [id, connection] : service_.connections()) {
-    for (const std::string_view path : watches().data.HeldBy(id).paths) {
+    for (const std::string_view path : watches().data.WatchesOf(id).paths) {
       paths[connection->session().value].push_back(path);
     }
   }

@@ -151,11 +151,11 @@ std::optional<coord::AddMember> Roster::MissingObserver(const Servers& now) cons
     if (!line.observer || now.lines.contains(id)) continue;
     const env::HostPort peer = settings_.PeerOf(line);
     const ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, context_.config.token);
-    const auto in_the_way = [&](const coord::MemberInfo& other) {
+    const auto conflicts = [&](const coord::MemberInfo& other) {
       return other.id == member || PeerAddressOf(other) == peer;
     };
     if (std::find(removed.begin(), removed.end(), member) != removed.end()) continue;
-    if (std::any_of(members.begin(), members.end(), in_the_way)) continue;
+    if (std::any_of(members.begin(), members.end(), conflicts)) continue;
     return coord::AddMember{member, {PeerUrl(context_.config, peer)}, true};
   }
   return std::nullopt;

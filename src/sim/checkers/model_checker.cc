@@ -77,14 +77,14 @@ coord::CommandOutcome ModelChecker::FollowTransaction(const coord::Command& comm
   coord::CommandOutcome right = model_.Execute({envelope, coord::AdvanceTime{}});
   if (!outcome.status.ok()) return right;
   if (const auto* part = std::get_if<coord::PreparePart>(&command.body)) {
-    parts_[across::Decode<across::Terms>(part->terms)->attempt] = part->request;
+    parts_[across::Decode<across::AttemptSpec>(part->spec)->attempt] = part->request;
   }
   const auto* settle = std::get_if<coord::SettleParts>(&command.body);
   if (settle == nullptr) return right;
   const auto steps = *across::Decode<std::vector<across::Step>>(settle->steps);
   const auto ends = *across::Decode<std::vector<across::Settled>>(std::get<coord::PartReply>(outcome.body).bytes);
   for (std::size_t i = 0; i < steps.size(); ++i) {
-    const across::Stage stage = ends.at(i).standing.stage;
+    const across::Stage stage = ends.at(i).state.stage;
     if (!across::IsCommitted(stage) || !parts_.contains(steps[i].attempt)) continue;
     const auto request = std::move(parts_.extract(steps[i].attempt).mapped());
     const auto& branch = stage == across::Stage::kFirst ? request->success : request->failure;

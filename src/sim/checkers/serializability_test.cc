@@ -58,7 +58,7 @@ TEST(Serializability, WhatWasNotAnsweredHappensWholeAtAnyTimeOrNever) {
   EXPECT_EQ(AnomalyOf({unknown, {{}, OfX({1}), 3, 4}, {{}, OfY({}), 5, 6}}), "G2-realtime");
 }
 
-bool SomeOrderExplains(const std::vector<ListTransaction>& history) {
+bool HasSerialOrder(const std::vector<ListTransaction>& history) {
   std::vector<std::size_t> order(history.size());
   std::iota(order.begin(), order.end(), 0);
   do {
@@ -92,7 +92,7 @@ TEST(Serializability, AgreesWithTryingEveryOrder) {
         if (random() % 2 == 0) lists[name].push_back(one.appends[name].emplace_back(number));
       }
     }
-    const bool explained = SomeOrderExplains(history);
+    const bool explained = HasSerialOrder(history);
     ASSERT_EQ(FindAnomaly(history).empty(), explained) << "run " << run << " " << FindAnomaly(history);
     good += explained ? 1 : 0;
   }

@@ -70,12 +70,12 @@ void SpaceRuntime::OnApplied(fleet::Replica& replica) {
 coord::Backend& SpaceRuntime::backend(GroupId space) {
   Asked& asked = asked_[space];
   if (asked.space == nullptr) {
-    const fleet::Backends::Way way = backends_.Reach(space);
-    asked.space = way.backend;
-    if (way.hub != nullptr)
-      asked.across = std::make_unique<edge::WorkerBackend>(*way.hub, way.fast_path, parts_.node.executor, nullptr);
+    const fleet::Backends::Handle access = backends_.Reach(space);
+    asked.space = access.backend;
+    if (access.hub != nullptr)
+      asked.via_worker = std::make_unique<edge::WorkerBackend>(*access.hub, access.fast_path, parts_.node.executor, nullptr);
   }
-  return asked.across != nullptr ? *asked.across : *asked.space;
+  return asked.via_worker != nullptr ? *asked.via_worker : *asked.space;
 }
 
 bool SpaceRuntime::installing() {

@@ -55,7 +55,7 @@ class SpaceRuntime final : private fleet::ReplicaSetObserver {
   fleet::Transactions transactions_{manager_, backends_};
   struct Asked {
     std::shared_ptr<coord::Backend> space;
-    std::unique_ptr<coord::Backend> across;  // null: it is asked in place
+    std::unique_ptr<coord::Backend> via_worker;  // null: it is asked in place
   };
   std::map<GroupId, Asked> asked_;
   bool open_ = false;

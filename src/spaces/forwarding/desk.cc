@@ -131,9 +131,9 @@ bool ForwardingServer::idle() const {
   return self_.use_count() == 1 && !HasOthers() && downloads_.empty();
 }
 
-std::size_t ForwardingServer::held() const {
+std::size_t ForwardingServer::held_count() const {
   std::size_t all = downloads_.size() + waiting_.size();
-  for (const auto& [node, subscriber] : subscribers_) all += subscriber.held();
+  for (const auto& [node, subscriber] : subscribers_) all += subscriber.held_count();
   return all;
 }
 

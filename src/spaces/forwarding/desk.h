@@ -37,7 +37,7 @@ class ForwardingServer {
   coord::ClusterView view() const;  // of a copy that has ended, its last
   bool idle() const;
   bool hungry() const { return hungry_; }  // proposals wait for room, which is handed out at home
-  std::size_t held() const;
+  std::size_t held_count() const;
 
   // For who proposes to the copy without a message. False: it has to wait, here.
   bool TakeTurn(std::uint64_t bytes);

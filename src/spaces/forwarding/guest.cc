@@ -44,7 +44,7 @@ void RemoteSubscriber::Watch(std::uint64_t id, Wire& in) {
 
 void RemoteSubscriber::Feed::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
   std::string message = Encode(Say::kEvents, static_cast<std::uint64_t>(id), revision, events);
-  under_way += message.size();
+  in_flight_bytes += message.size();
   subscriber.Tell(std::move(message));
 }
 
@@ -54,7 +54,7 @@ void RemoteSubscriber::Feed::OnCompacted(std::int64_t id, Revision compact_revis
 }
 
 bool RemoteSubscriber::Feed::CanTake() const {
-  if (under_way >= kWatchWindowBytes) return false;
+  if (in_flight_bytes >= kWatchWindowBytes) return false;
   if (!subscriber.channel_.IsCrowded(subscriber.node_)) return true;
   subscriber.was_congested_ = true;
   return false;
@@ -64,7 +64,7 @@ void RemoteSubscriber::OnTaken(std::uint64_t id, Wire& in) {
   std::uint64_t bytes = 0;
   const auto feed = feeds_.find(id);
   if (!in.Get(&bytes) || feed == feeds_.end()) return;
-  feed->second.under_way -= std::min(bytes, feed->second.under_way);
+  feed->second.in_flight_bytes -= std::min(bytes, feed->second.in_flight_bytes);
   replica_.host().backend().ResumeWatches();
 }
 

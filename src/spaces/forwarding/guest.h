@@ -45,7 +45,7 @@ class RemoteSubscriber {
   void Await(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
              std::function<void(Result<coord::Answer>)> done);
   void Drop(std::uint64_t id);
-  std::size_t held() const { return feeds_.size() + waits_.size(); }
+  std::size_t held_count() const { return feeds_.size() + waits_.size(); }
 
  private:
   struct Feed final : coord::WatchSink {
@@ -56,7 +56,7 @@ class RemoteSubscriber {
 
     RemoteSubscriber& subscriber;
     coord::WatchHandle handle = 0;
-    std::uint64_t under_way = 0;
+    std::uint64_t in_flight_bytes = 0;
   };
 
   void Tell(std::string message) { channel_.SendFromServer(node_, std::move(message)); }

@@ -238,12 +238,12 @@ void SpaceBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to
 }
 
 Result<std::unique_ptr<coord::SnapshotDownload>> SpaceBackend::OpenSnapshot(coord::SnapshotFormat format) {
-  return {std::make_unique<Download>(Hold(), route_, calls_, ++context_.last_id, format)};
+  return {std::make_unique<Download>(NewReference(), route_, calls_, ++context_.last_id, format)};
 }
 
 // ---- what happens
 
-std::shared_ptr<coord::Backend> SpaceBackend::Hold() {
+std::shared_ptr<coord::Backend> SpaceBackend::NewReference() {
   if (strand().IsWithCaller()) used_at_ = ticks_;
   return {self_, this};
 }

@@ -49,7 +49,7 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
                       std::function<void(ProposedOrNot)> done) override;
 
   // ---- from the home thread, lent or not
-  std::shared_ptr<coord::Backend> Hold();
+  std::shared_ptr<coord::Backend> NewReference();
   edge::Strand& strand() const { return channel_.strand(); }
   SpaceChannel& channel() { return channel_; }
   edge::MainThreadHub& hub();  // it has one when it is lent

@@ -64,8 +64,8 @@ class Wire {
 
   bool reads() const { return in_.has_value(); }
   bool ok() const { return !reads() || in_->ok(); }
-  void Require(bool holds) {
-    if (reads() && !holds) in_->Fail();
+  void Require(bool condition) {
+    if (reads() && !condition) in_->Fail();
   }
   coord::BodyReader* in() { return &*in_; }
   Writer* out() { return &out_; }

@@ -22,7 +22,7 @@ std::uint64_t SpaceScheduler::Rate::Measure(std::uint64_t requests) {
 
 void SpaceScheduler::UseReactors(std::vector<env::Executor*> reactors) {
   ReclaimAll();
-  for (auto& [group, state] : states_) state.claim.reactor = 0;
+  for (auto& [group, state] : states_) state.assignment.reactor = 0;
   reactors_ = std::move(reactors);
 }
 
@@ -42,18 +42,18 @@ void SpaceScheduler::Notice(Replica& replica) {
 
 void SpaceScheduler::Tick() {
   if (states_.empty()) return;
-  std::vector<Claim*> claims;
+  std::vector<SpaceAssignment*> assignments;
   for (auto& [group, state] : states_) {
     Measure(group, state);
-    if (state.space != nullptr) claims.push_back(&state.claim);
+    if (state.space != nullptr) assignments.push_back(&state.assignment);
   }
   const OffloadOptions& options = context_.space_context.options.offload;
-  Place(claims, first_group_.Measure(RequestsOf(context_.space_context.first_group)), reactors_.size(), options);
-  if (++ticks_ % kRateTicks == 0) Even(claims, reactors_.size(), options);
+  Place(assignments, first_group_.Measure(RequestsOf(context_.space_context.first_group)), reactors_.size(), options);
+  if (++ticks_ % kRateTicks == 0) Even(assignments, reactors_.size(), options);
   for (auto at = states_.begin(); at != states_.end();) {
     auto& [group, state] = *at;
     if (state.space != nullptr) Follow(group, state);
-    const bool over = !std::exchange(state.noticed, false) && state.claim.load == 0 && state.space == nullptr;
+    const bool over = !std::exchange(state.noticed, false) && state.assignment.load == 0 && state.space == nullptr;
     at = over ? states_.erase(at) : std::next(at);
   }
 }
@@ -64,18 +64,18 @@ void SpaceScheduler::Measure(GroupId group, SpaceState& state) {
     state.rest_ticks = context_.space_context.options.offload.rest_ticks;
   }
   const Replica* replica = context_.replicas.Find(group);
-  state.claim.load = replica == nullptr ? 0 : state.rate.Measure(replica->requests());
-  if (state.space == nullptr && state.claim.load >= context_.space_context.options.offload.space_load) {
+  state.assignment.load = replica == nullptr ? 0 : state.rate.Measure(replica->requests());
+  if (state.space == nullptr && state.assignment.load >= context_.space_context.options.offload.space_load) {
     state.space = &open_(group);
-    state.hold = state.space->Hold();
+    state.backend_ref = state.space->NewReference();
   }
-  if (state.space != nullptr) state.claim.asked_from = state.space->hub().asked_from;
+  if (state.space != nullptr) state.assignment.asked_from = state.space->hub().asked_from;
 }
 
 // Its connections stay where they are while it is only needed at home.
 void SpaceScheduler::Follow(GroupId group, SpaceState& state) {
   SpaceBackend& space = *state.space;
-  const std::size_t reactor = state.claim.reactor;
+  const std::size_t reactor = state.assignment.reactor;
   if (space.hub().reactor != reactor) space.hub().reactor = reactor;
   if (state.offloaded_to != 0 && state.offloaded_to != reactor) {
     space.strand().Reclaim();
@@ -94,9 +94,9 @@ void SpaceScheduler::Follow(GroupId group, SpaceState& state) {
     space.server().replica()->Offload(*reactors_[reactor - 1], [&space] { space.OnApplied(); });
     state.offloaded_to = reactor;
     ++offload_count_;
-  } else if (reactor == 0 && state.claim.load < context_.space_context.options.offload.space_load) {
+  } else if (reactor == 0 && state.assignment.load < context_.space_context.options.offload.space_load) {
     state.space = nullptr;
-    state.hold = nullptr;
+    state.backend_ref = nullptr;
   }
 }
 

@@ -35,11 +35,11 @@ class SpaceScheduler {
     std::uint64_t seen = 0, sum = 0;
   };
   struct SpaceState {
-    Claim claim = {};
+    SpaceAssignment assignment = {};
     Rate rate;
     bool noticed = true;
     SpaceBackend* space = nullptr;  // while it is busy
-    std::shared_ptr<coord::Backend> hold = nullptr;
+    std::shared_ptr<coord::Backend> backend_ref = nullptr;
     std::size_t offloaded_to = 0;  // as far as this knows: anybody may recall it
     std::uint64_t rest_ticks = 0;
     bool visited = false;  // and not back yet

@@ -17,16 +17,16 @@ struct OffloadCounts {
   std::uint64_t offloads = 0;               // since the start
 };
 
-struct Claim {
+struct SpaceAssignment {
   std::uint64_t load = 0;
   std::size_t reactor = 0;     // 0: home
   std::size_t asked_from = 0;  // the reactor of a recent client, who may not be able to follow
 };
 
 // Sets each claim's reactor. `other_load` is home's besides.
-void Place(const std::vector<Claim*>& claims, std::uint64_t other_load, std::size_t reactors,
+void Place(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other_load, std::size_t reactors,
            const OffloadOptions& options);
 // Moves at most one, from the busiest reactor to the calmest, unless they differ by no more than small loads waver.
-void Even(const std::vector<Claim*>& claims, std::size_t reactors, const OffloadOptions& options);
+void Even(const std::vector<SpaceAssignment*>& assignments, std::size_t reactors, const OffloadOptions& options);
 
 }  // namespace quorate::fleet

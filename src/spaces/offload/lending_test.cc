@@ -14,26 +14,26 @@ class OffloadPolicyTest : public testing::Test {
  protected:
   static constexpr std::size_t kReactors = 3;
 
-  std::vector<Claim*> All() {
-    std::vector<Claim*> all(claims_.size());
-    std::ranges::transform(claims_, all.begin(), [](Claim& claim) { return &claim; });
+  std::vector<SpaceAssignment*> All() {
+    std::vector<SpaceAssignment*> all(assignments_.size());
+    std::ranges::transform(assignments_, all.begin(), [](SpaceAssignment& assignment) { return &assignment; });
     return all;
   }
   std::vector<std::size_t> Reactors() const {
-    std::vector<std::size_t> reactors(claims_.size());
-    std::ranges::transform(claims_, reactors.begin(), &Claim::reactor);
+    std::vector<std::size_t> reactors(assignments_.size());
+    std::ranges::transform(assignments_, reactors.begin(), &SpaceAssignment::reactor);
     return reactors;
   }
   // The reactors of spaces that have these loads now.
   std::vector<std::size_t> With(const std::vector<std::uint64_t>& loads, std::uint64_t other_load = 0) {
-    claims_.resize(loads.size());
-    for (std::size_t i = 0; i < loads.size(); ++i) claims_[i].load = loads[i];
+    assignments_.resize(loads.size());
+    for (std::size_t i = 0; i < loads.size(); ++i) assignments_[i].load = loads[i];
     Place(All(), other_load, kReactors, {});
     return Reactors();
   }
 
   using At = std::vector<std::size_t>;
-  std::vector<Claim> claims_;
+  std::vector<SpaceAssignment> assignments_;
 };
 
 TEST_F(OffloadPolicyTest, ACalmNodeLendsNothingAndNoNodeWhatIsIdleOrLarge) {
@@ -56,13 +56,13 @@ TEST_F(OffloadPolicyTest, WhatIsLentComesBackOnlyWellBeyondTheBounds) {
 }
 
 TEST_F(OffloadPolicyTest, ASpaceGoesToItsClientsWhileThereIsRoom) {
-  claims_.assign(6, {.asked_from = 3});
+  assignments_.assign(6, {.asked_from = 3});
   EXPECT_EQ(With(std::vector<std::uint64_t>(6, 500)), (At{3, 3, 1, 2, 1, 2}));
 }
 
 // Seven applications at 15 requests a second changed their reactors about once a second.
 TEST_F(OffloadPolicyTest, SmallLoadsThatWaverMoveNothing) {
-  claims_ = {{22, 1}, {20, 1}, {21, 1}, {9, 2}, {8, 2}, {10, 3}, {12, 3}};
+  assignments_ = {{22, 1}, {20, 1}, {21, 1}, {9, 2}, {8, 2}, {10, 3}, {12, 3}};
   Even(All(), kReactors, {});
   EXPECT_EQ(Reactors(), (At{1, 1, 1, 2, 2, 3, 3}));
 }
@@ -70,15 +70,15 @@ TEST_F(OffloadPolicyTest, SmallLoadsThatWaverMoveNothing) {
 TEST_F(OffloadPolicyTest, EveningComesToRestAndLeavesNoMoveThatWouldHelpMuch) {
   std::mt19937 random(1);
   for (int round = 0; round < 200; ++round) {
-    claims_.resize(4 + random() % 60);
-    for (Claim& claim : claims_) claim = {10 + random() % 1'000, 1 + random() % 2};
+    assignments_.resize(4 + random() % 60);
+    for (SpaceAssignment& assignment : assignments_) assignment = {10 + random() % 1'000, 1 + random() % 2};
     std::size_t moves = 0;
     for (At before; std::exchange(before, Reactors()) != Reactors(); ++moves) {
-      ASSERT_LE(moves, 2 * claims_.size());
+      ASSERT_LE(moves, 2 * assignments_.size());
       Even(All(), kReactors, {});
     }
     std::vector<std::uint64_t> loads(kReactors);
-    for (const Claim& claim : claims_) loads[claim.reactor - 1] += claim.load;
+    for (const SpaceAssignment& assignment : assignments_) loads[assignment.reactor - 1] += assignment.load;
     const auto [least, most] = std::ranges::minmax(loads);
     EXPECT_LE(most - least, std::max<std::uint64_t>(most / 5, 1'515));
   }

@@ -144,7 +144,7 @@ void Admin::Create(coord::Space asked, std::function<void(Result<GroupId>)> done
 
 void Admin::Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
   const auto checked = [this, change = std::move(change)](coord::Space& space) {
-    const auto places = [&space] { return std::tuple(space.replica_count, space.nodes, space.across_zones); };
+    const auto places = [&space] { return std::tuple(space.replica_count, space.nodes, space.distinct_zones); };
     const auto before = places();
     const std::vector<std::string> named = space.nodes;  // some may have left since
     RETURN_IF_ERROR(CheckServing(space));

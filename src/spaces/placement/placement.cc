@@ -25,7 +25,7 @@ std::string_view Against(const coord::Space& space, const NodeFacts& node, Repli
   if (node.name.empty()) return "has never started";
   if (node.draining) return "is being emptied";
   if (!space.nodes.empty() && std::ranges::count(space.nodes, node.name) == 0) return "is not among the space's nodes";
-  if (!space.across_zones) return {};
+  if (!space.distinct_zones) return {};
   if (node.zone.empty()) return "is in no zone";
   return ReplicasInZone(space, node.zone, instead_of, nodes) == 0 ? "" : "is in a zone that has a copy";
 }
@@ -74,7 +74,7 @@ Status Fill(coord::Space& space, const Nodes& nodes) {
     const NodeFacts* node = BestNode(space, {}, nodes);
     if (node == nullptr) {
       return Status::FailedPrecondition("quorate: space " + space.name + " wants " + std::to_string(space.replica_count) +
-                                        (space.across_zones ? " zones" : " nodes") + " for its copies, and " +
+                                        (space.distinct_zones ? " zones" : " nodes") + " for its copies, and " +
                                         std::to_string(space.wanted.size()) + " can take one (quorate space nodes)");
     }
     InsertSorted(space.wanted, coord::MakeReplicaId(node->id, space.generation));

@@ -42,7 +42,7 @@ TEST(Placement, ZonesComeBeforeTheNumberOfCopiesAndOnlyWhoInsistsIsRefused) {
   coord::Space space = On("123");
   ASSERT_TRUE(PlaceFirst(space, nodes).ok());
   EXPECT_EQ(NodeTags(space.wanted), "234");
-  space.across_zones = true;
+  space.distinct_zones = true;
   EXPECT_FALSE(CheckCapacity(space, nodes).ok());
 }
 
@@ -51,7 +51,7 @@ TEST(Placement, ADeadNodesCopyIsGivenUpOnlyForAnother) {
   nodes[0].dead = true;
   nodes[0].heard = false;
   coord::Space space = On("123");
-  space.across_zones = true;
+  space.distinct_zones = true;
   EXPECT_FALSE(Mend(space, nodes));
   nodes[3].zone = "a";
   ASSERT_TRUE(Mend(space, nodes));

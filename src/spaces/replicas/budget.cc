@@ -54,18 +54,18 @@ void Budget::BoundBacklog() {
   std::vector<std::pair<std::uint64_t, GroupId>> backlogs;
   std::uint64_t sum = 0;
   for (const auto& [group, replica] : replicas_.all()) {
-    replica->Hold(false);
+    replica->PauseProposals(false);
     sum += backlogs.emplace_back(replica->backlog_bytes(), group).first;
   }
   const std::uint64_t bound = context_.options.backlog_bytes;
   written_ = sum > bound;
   if (!written_) return;
   std::ranges::sort(backlogs, std::greater());
-  const bool hold = sum > 2 * bound;
+  const bool pause = sum > 2 * bound;
   for (const auto& [bytes, group] : backlogs) {
     if (sum <= bound / 2) break;
     sum -= bytes;
-    replicas_.Find(group)->Hold(hold);
+    replicas_.Find(group)->PauseProposals(pause);
     Flush(group, false);
   }
 }

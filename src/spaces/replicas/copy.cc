@@ -72,7 +72,7 @@ host::HostOptions Replica::Options(Done on_damage) {
   group.core.self = spec_.self;
   group.core.initial = {spec_.voters, {}, {}};
   group.core.seed = context_.random.Next();
-  group.hold = [this] { return held_.load(std::memory_order_relaxed); };
+  group.hold = [this] { return proposals_paused_.load(std::memory_order_relaxed); };
   group.may_sleep = [this] { return !leads() || (!strand_->offloaded() && HearsAMajority() && !reconciler_->HasWork()); };
   group.on_failure = [this, on_damage = std::move(on_damage)](const Status& why) {
     strand_->ReturnToMain(

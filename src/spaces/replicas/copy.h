@@ -78,7 +78,7 @@ class Replica {
   edge::Strand& strand() const { return *strand_; }
   void Follow(const coord::Space& space);                                 // recalls it
   void Tell(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
-  void Hold(bool held) { held_.store(held, std::memory_order_relaxed); }  // its proposals wait
+  void PauseProposals(bool paused) { proposals_paused_.store(paused, std::memory_order_relaxed); }  // its proposals wait
   void OnReport(const Figures& figures) { reported_ = figures; }
   Figures figures() const;
   LocalHashes hashes() const;
@@ -112,7 +112,7 @@ class Replica {
   std::uint64_t requests_ = 0;  // at the last Measure
   std::uint64_t load_sum_ = 0;
   bool stirred_ = true;
-  std::atomic<bool> held_ = false;
+  std::atomic<bool> proposals_paused_ = false;
   bool keeping_ = false;
   bool kept_ = false;
   Withdrawal withdrawal_ = Withdrawal::kNone;

@@ -17,36 +17,36 @@ constexpr std::uint64_t kDrainMs = 1'100;
 constexpr std::uint64_t kRestBetweenDrainsNs = 1'000 * kMs;
 
 // Receives the oldest parts that hold keys in a space, and returns an error if the backup must wait for them.
-using HeldVisitor = std::function<Status(GroupId, const std::vector<Held>&)>;
+using LockVisitor = std::function<Status(GroupId, const std::vector<PreparedPartInfo>&)>;
 
 // Calls `done` with the first error of a read or of `visit`. A deleted space holds nothing.
-void VisitHeld(TransactionContext& context, const std::set<GroupId>& spaces, std::uint64_t deadline_ns, HeldVisitor visit, Done done) {
+void VisitIntentLocks(TransactionContext& context, const std::set<GroupId>& spaces, std::uint64_t deadline_ns, LockVisitor visit, Done done) {
   const auto read = [&context, groups = std::vector(spaces.begin(), spaces.end()), deadline_ns, visit = std::move(visit)](
                         std::size_t i, const Done& next) {
     context.ReadLatest(groups[i], {deadline_ns, coord::ServerIdentity()}, coord::PartQuery{Encode(Question())},
                     [&context, group = groups[i], visit, next](const Result<coord::Answer>& answer) {
-                      Result<std::vector<Held>> held = MessageIn<std::vector<Held>>(BytesOf(answer));
-                      if (IsDeleted(held.status())) held = std::vector<Held>();
-                      next(InSpace(held.ok() ? visit(group, *held) : held.status(), context.NameOf(group)));
+                      Result<std::vector<PreparedPartInfo>> locked = MessageIn<std::vector<PreparedPartInfo>>(BytesOf(answer));
+                      if (IsDeleted(locked.status())) locked = std::vector<PreparedPartInfo>();
+                      next(InSpace(locked.ok() ? visit(group, *locked) : locked.status(), context.NameOf(group)));
                     });
   };
   context.ForEach(spaces.size(), read, std::move(done));
 }
 
-Status BackupBlockedBy(const Held& part) {
+Status BackupBlockedBy(const PreparedPartInfo& part) {
   return coord::errors::Make(coord::Reason::kHeld, StatusCode::kFailedPrecondition,
-                             "quorate: the backup is blocked by transaction " + RecordOf(part.terms).id +
+                             "quorate: the backup is blocked by transaction " + RecordOf(part.spec).id +
                                  ", which holds keys: see `quorate dtx ls`");
 }
 
 // Waits for the parts that hold keys when it first reads a space. It ignores later parts, so it ends under any load.
-class OldHoldsWait final : public std::enable_shared_from_this<OldHoldsWait> {
+class ExistingLocksWaiter final : public std::enable_shared_from_this<ExistingLocksWaiter> {
  public:
-  OldHoldsWait(TransactionContext& context, const std::vector<GroupId>& groups, std::uint64_t limit_ns, Done done)
+  ExistingLocksWaiter(TransactionContext& context, const std::vector<GroupId>& groups, std::uint64_t limit_ns, Done done)
       : context_(context), limit_ns_(limit_ns), done_(std::move(done)), pending_(groups.begin(), groups.end()) {}
 
   void Poll() {
-    VisitHeld(context_, pending_, /*deadline_ns=*/0, std::bind_front(&OldHoldsWait::Note, this),
+    VisitIntentLocks(context_, pending_, /*deadline_ns=*/0, std::bind_front(&ExistingLocksWaiter::Note, this),
               [this, self = shared_from_this()](const Status& status) {
                 if (coord::ReasonOf(status) != coord::Reason::kHeld || context_.now_ns() >= limit_ns_)
                   return done_(status);
@@ -55,12 +55,12 @@ class OldHoldsWait final : public std::enable_shared_from_this<OldHoldsWait> {
   }
 
  private:
-  Status Note(GroupId group, const std::vector<Held>& held) {
+  Status Note(GroupId group, const std::vector<PreparedPartInfo>& locked) {
     const auto [old, first_read] = old_.try_emplace(group);
     if (first_read) {
-      for (const Held& part : held) old->second.insert(part.terms.attempt);
+      for (const PreparedPartInfo& part : locked) old->second.insert(part.spec.attempt);
     }
-    if (!held.empty() && old->second.contains(held.front().terms.attempt)) return BackupBlockedBy(held.front());
+    if (!locked.empty() && old->second.contains(locked.front().spec.attempt)) return BackupBlockedBy(locked.front());
     pending_.erase(group);
     return {};
   }
@@ -116,7 +116,7 @@ class Closing final : public std::enable_shared_from_this<Closing> {
 
  private:
   void Look() {
-    VisitHeld(context_, unsettled_, context_.now_ns() + kPatienceNs, std::bind_front(&Closing::Note, this),
+    VisitIntentLocks(context_, unsettled_, context_.now_ns() + kPatienceNs, std::bind_front(&Closing::Note, this),
               [this, self = shared_from_this()](const Status& why_not) {
                 if (unsettled_.empty() || (!why_not.ok() && context_.now_ns() >= limit_ns_)) return done_(why_not);
                 context_.After(kDrainLookNs, [self] { self->Round(); });
@@ -124,17 +124,17 @@ class Closing final : public std::enable_shared_from_this<Closing> {
   }
 
   // Ok: it holds nothing.
-  Status Note(GroupId group, const std::vector<Held>& held) {
-    if (held.empty()) {
+  Status Note(GroupId group, const std::vector<PreparedPartInfo>& locked) {
+    if (locked.empty()) {
       if (!open_.contains(group)) unsettled_.erase(group);
       return {};
     }
-    for (const Held& part : held) {
-      for (const GroupId other : part.terms.groups) {
-        if (part.terms.way == Way::kRecord && other > group && all_.contains(other)) needed_.insert(other);
+    for (const PreparedPartInfo& part : locked) {
+      for (const GroupId other : part.spec.groups) {
+        if (part.spec.mode == CommitMode::kRecord && other > group && all_.contains(other)) needed_.insert(other);
       }
     }
-    return BackupBlockedBy(held.front());
+    return BackupBlockedBy(locked.front());
   }
 
   TransactionContext& context_;
@@ -172,7 +172,7 @@ void WaitThenClose(TransactionContext& context, const std::shared_ptr<const Gate
   const auto close = [&context, request](const Status& ended) {
     ended.ok() ? CloseAndDrain(context, request) : request->done(ended);
   };
-  std::make_shared<OldHoldsWait>(context, request->groups, request->limit_ns, close)->Poll();
+  std::make_shared<ExistingLocksWaiter>(context, request->groups, request->limit_ns, close)->Poll();
 }
 
 }  // namespace

@@ -19,7 +19,7 @@ constexpr std::uint64_t kMarginNs = 200 * kMs;  // for the client to hear why
 constexpr std::uint64_t kRetryPauseNs = 20 * kMs;
 
 // By names, since a restored space is another group. Not of tokens, which a client may have renewed.
-std::uint64_t DigestOfShare(const Order::Share& share) {
+std::uint64_t DigestOfShare(const PendingTransaction::Share& share) {
   const std::string digits = txn::DigestOf(share.space + '/' + share.encoded);
   std::uint64_t digest = 0;
   std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
@@ -53,23 +53,23 @@ Status SpaceDoesNotAnswer(const Status& silence) {
       "quorate: a space does not answer, and this try has changed nothing: " + silence.message());
 }
 
-OrderPtr Order::Take(TransactionContext& context, Outbox& outbox, txn::Transaction transaction, Transactions::Answered done) {
-  auto order = std::make_shared<Order>(Order{context, outbox, std::move(done), GiveUpTimeNs(transaction, context.now_ns()),
+PendingTransactionPtr PendingTransaction::Take(TransactionContext& context, Outbox& outbox, txn::Transaction transaction, Transactions::Answered done) {
+  auto pending = std::make_shared<PendingTransaction>(PendingTransaction{context, outbox, std::move(done), GiveUpTimeNs(transaction, context.now_ns()),
                                              transaction.revisions, std::move(transaction.id)});
   std::vector<txn::Part>& parts = transaction.parts;
   if (const Status sound = CheckParts(parts); !sound.ok()) {
-    order->Fail(sound);
+    pending->Fail(sound);
     return nullptr;
   }
   std::vector<std::size_t> positions(parts.size());
   std::iota(positions.begin(), positions.end(), 0);
   std::ranges::sort(positions, {}, [&parts](std::size_t position) { return parts[position].group; });
-  order->shares.reserve(parts.size());
+  pending->shares.reserve(parts.size());
   for (const std::size_t position : positions) {
     txn::Part& part = parts[position];
-    order->writes = order->writes || !coord::IsReadOnly(part.request);
-    order->terms.groups.push_back(part.group);
-    Share& share = order->shares.emplace_back(
+    pending->writes = pending->writes || !coord::IsReadOnly(part.request);
+    pending->terms.groups.push_back(part.group);
+    Share& share = pending->shares.emplace_back(
         Share{position,
               std::move(part.space),
               std::move(part.who),
@@ -78,21 +78,21 @@ OrderPtr Order::Take(TransactionContext& context, Outbox& outbox, txn::Transacti
     Writer encoded;
     EncodeBody(share.part, &encoded);
     share.encoded = std::move(encoded).Take();
-    order->terms.digest += DigestOfShare(share);
+    pending->terms.digest += DigestOfShare(share);
   }
-  order->terms.way = parts.size() == 1                      ? Way::kAlone
-                     : transaction.classic && order->writes ? Way::kClassic
-                                                            : Way::kVotes;
-  order->first_place = FirstPlaceOf(order->terms, transaction.default_last && !QUORATE_BUG(across_default_first));
-  return order;
+  pending->terms.mode = parts.size() == 1                      ? CommitMode::kAlone
+                     : transaction.classic && pending->writes ? CommitMode::kClassic
+                                                            : CommitMode::kVotes;
+  pending->first_place = FirstPlaceOf(pending->terms, transaction.default_last && !QUORATE_BUG(across_default_first));
+  return pending;
 }
 
-coord::RequestContext Order::ContextFor(std::size_t place) const {
-  return {terms.way == Way::kAlone ? deadline_ns : std::min(deadline_ns, context.now_ns() + kPatienceNs),
+coord::RequestContext PendingTransaction::ContextFor(std::size_t place) const {
+  return {terms.mode == CommitMode::kAlone ? deadline_ns : std::min(deadline_ns, context.now_ns() + kPatienceNs),
           shares[place].who};
 }
 
-void Order::Prepare(std::size_t place, const Terms& with, std::function<void(Result<Vote>)> told) {
+void PendingTransaction::Prepare(std::size_t place, const AttemptSpec& with, std::function<void(Result<Vote>)> told) {
   const Share& share = shares[place];
   coord::Command command{{}, coord::PreparePart{Encode(with), share.part.request, share.part.unchanged}};
   command.envelope.fences = share.fences;
@@ -104,22 +104,22 @@ void Order::Prepare(std::size_t place, const Terms& with, std::function<void(Res
                    if (IsSilence(vote.status())) context.silent.insert(terms.groups[place]);
                    return told(InSpace(vote.status(), shares[place].space));
                  }
-                 if (writes && !IsCommitted(vote->standing.stage)) vote->revision = 0;
+                 if (writes && !IsCommitted(vote->state.stage)) vote->revision = 0;
                  told(std::move(vote));
                });
 }
 
-void Order::Retry(const Status& why, std::function<void()> again) {
+void PendingTransaction::Retry(const Status& why, std::function<void()> again) {
   const bool passes = IsSilence(why) || coord::ReasonOf(why) == coord::Reason::kHeld;
   if (!passes || context.now_ns() + (retries == 0 ? 0 : kMarginNs) >= deadline_ns) return Fail(why);
   ++context.counts.retries;
   context.After(retries++ == 0 ? 0 : kRetryPauseNs, std::move(again));
 }
 
-void Order::Answer(const std::vector<Vote>& votes) {
+void PendingTransaction::Answer(const std::vector<Vote>& votes) {
   txn::TransactionAnswer answer{id, true, votes.front().repeated && !in_doubt,
                                 std::vector<txn::PartAnswer>(shares.size())};
-  for (const Vote& vote : votes) answer.succeeded = answer.succeeded && vote.standing.compares_hold;
+  for (const Vote& vote : votes) answer.succeeded = answer.succeeded && vote.state.compares_hold;
   for (std::size_t place = 0; place < votes.size(); ++place) {
     const Vote& vote = votes[place];
     const BranchAnswer& branch = answer.succeeded ? vote.first : vote.second;
@@ -127,15 +127,15 @@ void Order::Answer(const std::vector<Vote>& votes) {
       return Fail(InSpace({static_cast<StatusCode>(branch.code), branch.refusal}, shares[place].space));
     std::optional<std::vector<coord::ResponseOp>> responses = DecodeResponses(branch.responses, vote.revision);
     txn::PartAnswer& part = answer.parts[shares[place].position];
-    part = {vote.revision, vote.standing.compares_hold, {}, !responses};
+    part = {vote.revision, vote.state.compares_hold, {}, !responses};
     if (responses) part.responses = *std::move(responses);
   }
-  if (terms.way != Way::kRecord)
+  if (terms.mode != CommitMode::kRecord)
     ++(answer.repeated ? context.counts.repeated : writes ? context.counts.committed : context.counts.read_only);
   std::exchange(done, nullptr)(std::move(answer));
 }
 
-void Order::Fail(const Status& why) {
+void PendingTransaction::Fail(const Status& why) {
   Status told = why;
   if (in_doubt) {
     told = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,

@@ -13,7 +13,7 @@
 
 namespace quorate::fleet::across {
 
-struct Order {
+struct PendingTransaction {
   struct Share {
     std::size_t position = 0;  // in the request
     std::string space;
@@ -24,11 +24,11 @@ struct Order {
   };
 
   // Null: it is refused.
-  static std::shared_ptr<Order> Take(TransactionContext& context, Outbox& outbox, txn::Transaction transaction,
+  static std::shared_ptr<PendingTransaction> Take(TransactionContext& context, Outbox& outbox, txn::Transaction transaction,
                                      Transactions::Answered done);
 
   coord::RequestContext ContextFor(std::size_t place) const;
-  void Prepare(std::size_t place, const Terms& with, std::function<void(Result<Vote>)> told);
+  void Prepare(std::size_t place, const AttemptSpec& with, std::function<void(Result<Vote>)> told);
   // `again` after a pause, if `why` may pass and there is time. Else that is the answer.
   void Retry(const Status& why, std::function<void()> again);
   // By the branch that the votes choose; its refusal, if it has one.
@@ -41,14 +41,14 @@ struct Order {
   std::uint64_t deadline_ns = 0;
   bool revisions = false;
   std::string id = {};
-  Terms terms = {};
+  AttemptSpec terms = {};
   std::vector<Share> shares = {};  // as terms.groups
   std::size_t first_place = 0;     // where a patient attempt starts
   bool writes = false;
   bool in_doubt = false;  // it may have happened
   int retries = 0;
 };
-using OrderPtr = std::shared_ptr<Order>;
+using PendingTransactionPtr = std::shared_ptr<PendingTransaction>;
 
 // Refuses too few or too many parts, and two parts for one space.
 Status CheckParts(const std::vector<txn::Part>& parts);
@@ -58,6 +58,6 @@ std::uint64_t GiveUpTimeNs(const txn::Transaction& transaction, std::uint64_t no
 Status SpaceDoesNotAnswer(const Status& silence);
 
 // Runs it, by as many attempts as it takes.
-void Run(const OrderPtr& order);
+void Run(const PendingTransactionPtr& pending);
 
 }  // namespace quorate::fleet::across

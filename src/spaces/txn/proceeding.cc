@@ -18,8 +18,8 @@ void Proceeding::Send(const txn::Attempt::Request& request) {
   outbox_.Send(group, {terms_.attempt, request.move}, IsUrgent(),
                [this, self = shared_from_this(), request](const Result<Settled>& settled) {
                  if (settled.ok()) {
-                   if (IsCommitted(settled->standing.stage)) OnCommitted(request.place, settled->revision);
-                   attempt_.On(request, settled->standing);
+                   if (IsCommitted(settled->state.stage)) OnCommitted(request.place, settled->revision);
+                   attempt_.On(request, settled->state);
                  } else {
                    attempt_.On(request, IsDeleted(settled.status()) ? Trouble::kLost : Trouble::kSilent);
                  }

@@ -18,7 +18,7 @@ class Proceeding : public std::enable_shared_from_this<Proceeding> {
   void GoOn();  // at the beginning, and after the attempt was told something
 
  protected:
-  Proceeding(Outbox& outbox, Terms terms, txn::Attempt attempt)
+  Proceeding(Outbox& outbox, AttemptSpec terms, txn::Attempt attempt)
       : terms_(std::move(terms)), attempt_(std::move(attempt)), outbox_(outbox) {}
 
   virtual void Prepare(const txn::Attempt::Request&) {}
@@ -27,7 +27,7 @@ class Proceeding : public std::enable_shared_from_this<Proceeding> {
   virtual void OnOutcome(Stage) {}  // once, before OnOver; kForgotten: it is not known
   virtual void OnOver() = 0;
 
-  Terms terms_;
+  AttemptSpec terms_;
   txn::Attempt attempt_;
 
  private:

@@ -56,24 +56,24 @@ void ReadOrAbortRecord(TransactionContext& context, const txn::RecordName& recor
   });
 }
 
-Status CheckUnderRecord(const Order& order) {
-  for (const Order::Share& share : order.shares) {
+Status CheckUnderRecord(const PendingTransaction& pending) {
+  for (const PendingTransaction::Share& share : pending.shares) {
     if (!share.part.request->failure.empty())
       return Status::InvalidArgument("quorate: with databases, compares that fail abort: there is no `failure`");
   }
   // What is held in the ledger's space could keep out the very decision that frees it.
-  if (order.terms.groups.front() != coord::kSystemGroup) return {};
+  if (pending.terms.groups.front() != coord::kSystemGroup) return {};
   return Status::InvalidArgument("quorate: the keys of default go with Decide");
 }
 
 // One space after the other, since none can let go for another's sake.
-void PrepareNext(const OrderPtr& order, const std::shared_ptr<std::vector<Vote>>& votes) {
-  order->Prepare(votes->size(), order->terms, [order, votes](Result<Vote> vote) {
-    if (!vote.ok()) return order->Retry(vote.status(), [order, votes] { PrepareNext(order, votes); });
-    const bool yes = vote->standing.compares_hold && vote->first.code == 0;
+void PrepareNext(const PendingTransactionPtr& pending, const std::shared_ptr<std::vector<Vote>>& votes) {
+  pending->Prepare(votes->size(), pending->terms, [pending, votes](Result<Vote> vote) {
+    if (!vote.ok()) return pending->Retry(vote.status(), [pending, votes] { PrepareNext(pending, votes); });
+    const bool yes = vote->state.compares_hold && vote->first.code == 0;
     vote->second.responses = EncodeResponses({});
     votes->push_back(*std::move(vote));
-    yes && votes->size() < order->shares.size() ? PrepareNext(order, votes) : order->Answer(*votes);
+    yes && votes->size() < pending->shares.size() ? PrepareNext(pending, votes) : pending->Answer(*votes);
   });
 }
 
@@ -102,29 +102,29 @@ coord::TxnRequest RequestOf(const txn::StoreTransaction& asked) {
   return request;
 }
 
-txn::RecordName RecordOf(const Terms& terms) {
+txn::RecordName RecordOf(const AttemptSpec& terms) {
   const std::size_t slash = terms.id.find('/');
   if (slash == std::string::npos) return {terms.id, 0};
   return {terms.id.substr(0, slash),
           static_cast<std::uint32_t>(txn::Number(std::string_view(terms.id).substr(slash + 1)))};
 }
 
-void PrepareUnder(const txn::RecordName& record, const OrderPtr& order) {
-  if (const Status sound = CheckUnderRecord(*order); !sound.ok()) return order->Fail(sound);
-  ReadRecord(order->context, record, [record, order](const Result<Recorded>& now) {
-    if (!now.ok()) return order->Retry(now.status(), [record, order] { PrepareUnder(record, order); });
+void PrepareUnder(const txn::RecordName& record, const PendingTransactionPtr& pending) {
+  if (const Status sound = CheckUnderRecord(*pending); !sound.ok()) return pending->Fail(sound);
+  ReadRecord(pending->context, record, [record, pending](const Result<Recorded>& now) {
+    if (!now.ok()) return pending->Retry(now.status(), [record, pending] { PrepareUnder(record, pending); });
     if (now->entry.outcome != txn::Outcome::kOpen) {
-      return order->Fail(Status::FailedPrecondition(
+      return pending->Fail(Status::FailedPrecondition(
           "quorate: transaction " + record.id + " is not open: " + std::string(txn::OutcomeName(now->entry.outcome))));
     }
-    order->context.limits.RemainingMs(now->entry, order->context.now_ns() / kMs);  // starts the timer
-    Terms& terms = order->terms;
-    terms.attempt = order->context.NewAttempt();
-    terms.way = Way::kRecord;
+    pending->context.limits.RemainingMs(now->entry, pending->context.now_ns() / kMs);  // starts the timer
+    AttemptSpec& terms = pending->terms;
+    terms.attempt = pending->context.NewAttempt();
+    terms.mode = CommitMode::kRecord;
     terms.id = IdOf(record);
     terms.made_ms = std::max<std::uint64_t>(now->entry.begun_ms, 1);
     terms.patient = true;
-    PrepareNext(order, std::make_shared<std::vector<Vote>>());
+    PrepareNext(pending, std::make_shared<std::vector<Vote>>());
   });
 }
 

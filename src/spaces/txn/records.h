@@ -14,8 +14,8 @@
 namespace quorate::fleet::across {
 
 coord::TxnRequest RequestOf(const txn::StoreTransaction& asked);  // its guards and writes
-txn::RecordName RecordOf(const Terms& terms);
-void PrepareUnder(const txn::RecordName& record, const OrderPtr& order);
+txn::RecordName RecordOf(const AttemptSpec& terms);
+void PrepareUnder(const txn::RecordName& record, const PendingTransactionPtr& pending);
 // One that is open past its limit is aborted first. One that the ledger does not know is left to a person.
 void FinishUnder(TransactionContext& context, Outbox& outbox, const txn::RecordName& record, std::vector<GroupId> groups,
                  std::function<void(Result<txn::Outcome>)> done);

@@ -18,8 +18,8 @@ constexpr std::uint64_t kForgetEveryMs = 60'000;
 
 class Resolving final : public Proceeding {
  public:
-  Resolving(Outbox& outbox, const Terms& terms, std::function<void(bool)> over)
-      : Proceeding(outbox, terms, txn::Attempt::ForResolver(terms.groups.size(), terms.way == Way::kClassic)),
+  Resolving(Outbox& outbox, const AttemptSpec& terms, std::function<void(bool)> over)
+      : Proceeding(outbox, terms, txn::Attempt::ForResolver(terms.groups.size(), terms.mode == CommitMode::kClassic)),
         over_(std::move(over)) {}
 
  private:
@@ -59,7 +59,7 @@ host::GroupHost* Resolver::HostOf(GroupId group) const {
 
 void Resolver::Tick() {
   Watch(coord::kSystemGroup, context_.space_context.first_group);
-  context_.counts.held = context_.counts.oldest_held_ms = 0;
+  context_.counts.lock_holders = context_.counts.oldest_lock_ms = 0;
   std::erase_if(watched_, [this](const auto& one) {
     host::GroupHost* host = HostOf(one.first);
     return host == nullptr || !HasTransactions(*host);
@@ -80,10 +80,10 @@ void Resolver::Sweep(GroupId group, const Participant& participant, const Past& 
   const std::uint64_t now_ms = context_.wall_ms();
   TransactionCounts& counts = context_.counts;
   for (const auto& [attempt, intent] : participant.intents().all()) {
-    if (intent.standing.stage == Stage::kPrepared) {
-      ++counts.held;
-      counts.oldest_held_ms =
-          std::max(counts.oldest_held_ms, now_ms - std::min<std::uint64_t>(now_ms, intent.since_ms));
+    if (intent.state.stage == Stage::kPrepared) {
+      ++counts.lock_holders;
+      counts.oldest_lock_ms =
+          std::max(counts.oldest_lock_ms, now_ms - std::min<std::uint64_t>(now_ms, intent.since_ms));
     }
     if (IsDue(intent, past)) Resolve(group, intent);
   }
@@ -91,13 +91,13 @@ void Resolver::Sweep(GroupId group, const Participant& participant, const Past& 
 
 bool Resolver::IsDue(const Intent& intent, const Past& past) const {
   if (intent.index > past[kOrphanedTicks]) return false;
-  if (intent.standing.stage != Stage::kPrepared) return intent.index <= past[kLeftOverTicks];
-  if (intent.terms.way == Way::kRecord) return true;
+  if (intent.state.stage != Stage::kPrepared) return intent.index <= past[kLeftOverTicks];
+  if (intent.spec.mode == CommitMode::kRecord) return true;
   const SpaceContext& space_context = context_.space_context;
-  const AttemptId& attempt = intent.terms.attempt;
+  const AttemptId& attempt = intent.spec.attempt;
   if (!space_context.Hears(attempt.node)) {
     // The textbook's participants wait for their coordinator.
-    return intent.terms.way != Way::kClassic ||
+    return intent.spec.mode != CommitMode::kClassic ||
            std::ranges::count(space_context.first_group.machine().removed_members(), attempt.node) != 0;
   }
   const Router::Peer* peer = space_context.router.Find(attempt.node);
@@ -106,14 +106,14 @@ bool Resolver::IsDue(const Intent& intent, const Past& past) const {
 }
 
 void Resolver::Resolve(GroupId group, const Intent& intent) {
-  const Terms& terms = intent.terms;
-  if (intent.standing.stage == Stage::kAborted) return outbox_.Forget(group, terms.attempt);
+  const AttemptSpec& terms = intent.spec;
+  if (intent.state.stage == Stage::kAborted) return outbox_.Forget(group, terms.attempt);
   if (resolving_.size() >= kResolvingMax || !resolving_.insert(terms.attempt).second) return;
-  const auto over = [this, attempt = terms.attempt, held = intent.standing.stage == Stage::kPrepared](bool ended) {
+  const auto over = [this, attempt = terms.attempt, locked = intent.state.stage == Stage::kPrepared](bool ended) {
     resolving_.erase(attempt);
-    if (ended && held) ++context_.counts.resolved;
+    if (ended && locked) ++context_.counts.resolved;
   };
-  if (terms.way != Way::kRecord) return std::make_shared<Resolving>(outbox_, terms, over)->GoOn();
+  if (terms.mode != CommitMode::kRecord) return std::make_shared<Resolving>(outbox_, terms, over)->GoOn();
   FinishUnder(context_, outbox_, RecordOf(terms), terms.groups, [over](const Result<txn::Outcome>& outcome) {
     over(outcome.ok() && (*outcome == txn::Outcome::kCommit || *outcome == txn::Outcome::kAbort));
   });

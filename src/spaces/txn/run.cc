@@ -12,25 +12,25 @@ namespace {
 constexpr int kOvertakenReadsMax = 3;
 constexpr int kHalfKnownTries = 4;
 
-void Try(const OrderPtr& order);
+void Try(const PendingTransactionPtr& pending);
 
 class Asking final : public Proceeding {
  public:
-  explicit Asking(const OrderPtr& order)
-      : Proceeding(order->outbox, order->terms,
-                   txn::Attempt::ForAsker(order->shares.size(), order->terms.way == Way::kClassic, order->terms.patient,
-                                          order->first_place)),
-        order_(order),
-        votes_(order->shares.size()) {
-    terms_.attempt = order->context.NewAttempt();
-    order->context.undecided.insert(terms_.attempt);
+  explicit Asking(const PendingTransactionPtr& pending)
+      : Proceeding(pending->outbox, pending->terms,
+                   txn::Attempt::ForCoordinator(pending->shares.size(), pending->terms.mode == CommitMode::kClassic, pending->terms.patient,
+                                          pending->first_place)),
+        pending_(pending),
+        votes_(pending->shares.size()) {
+    terms_.attempt = pending->context.NewAttempt();
+    pending->context.undecided.insert(terms_.attempt);
   }
 
  private:
   using Trouble = txn::Attempt::Trouble;
 
   void Prepare(const txn::Attempt::Request& request) override {
-    order_->Prepare(request.place, terms_, [this, self = shared_from_this(), request](Result<Vote> vote) {
+    pending_->Prepare(request.place, terms_, [this, self = shared_from_this(), request](Result<Vote> vote) {
       vote.ok() ? OnVote(request, *std::move(vote)) : OnFailure(request, vote.status());
       GoOn();
     });
@@ -38,8 +38,8 @@ class Asking final : public Proceeding {
 
   void OnVote(const txn::Attempt::Request& request, Vote vote) {
     ++(vote.repeated ? repeats_ : yeses_);
-    vote.repeated ? attempt_.On(request, Trouble::kRefused) : attempt_.On(request, vote.standing);
-    if (!vote.standing.compares_hold) terms_.compares_failed = true;
+    vote.repeated ? attempt_.On(request, Trouble::kRefused) : attempt_.On(request, vote.state);
+    if (!vote.state.compares_hold) terms_.compares_failed = true;
     votes_[request.place] = std::move(vote);
   }
 
@@ -50,36 +50,36 @@ class Asking final : public Proceeding {
     attempt_.On(request, perhaps ? Trouble::kSilent : Trouble::kRefused);
   }
 
-  bool IsUrgent() const override { return order_->revisions || terms_.patient || attempt_.outcome() != Stage::kFirst; }
+  bool IsUrgent() const override { return pending_->revisions || terms_.patient || attempt_.outcome() != Stage::kFirst; }
 
   void OnCommitted(std::size_t place, Revision revision) override {
     if (awaits_revisions_) votes_[place].revision = revision;
   }
 
   void OnOutcome(Stage outcome) override {
-    Order& order = *order_;
-    order.context.undecided.erase(terms_.attempt);
-    if (repeats_ == votes_.size()) return order.Answer(votes_);
+    PendingTransaction& pending = *pending_;
+    pending.context.undecided.erase(terms_.attempt);
+    if (repeats_ == votes_.size()) return pending.Answer(votes_);
     if (yeses_ == votes_.size() && (IsCommitted(outcome) || BranchIsRefused())) {
-      awaits_revisions_ = IsCommitted(outcome) && order.revisions && order.writes;
-      if (!awaits_revisions_) order.Answer(std::exchange(votes_, {}));  // finishing may take long, and needs none
+      awaits_revisions_ = IsCommitted(outcome) && pending.revisions && pending.writes;
+      if (!awaits_revisions_) pending.Answer(std::exchange(votes_, {}));  // finishing may take long, and needs none
       return;
     }
     // What has committed without its votes being heard is told by the next attempt, as a repeat.
-    if (outcome != Stage::kAborted && order.writes) order.in_doubt = true;
+    if (outcome != Stage::kAborted && pending.writes) pending.in_doubt = true;
     // A resolver may have committed it in a space that was then deleted by force, and that space can be restored.
-    if (vote_unheard_ && attempt_.has_lost_a_space() && order.writes) order.in_doubt = true;
-    if (repeats_ != 0 && yeses_ != 0 && order.retries >= kHalfKnownTries) {
-      return order.Fail(
-          Status::FailedPrecondition("quorate: transaction " + order.id +
+    if (vote_unheard_ && attempt_.has_lost_a_space() && pending.writes) pending.in_doubt = true;
+    if (repeats_ != 0 && yeses_ != 0 && pending.retries >= kHalfKnownTries) {
+      return pending.Fail(
+          Status::FailedPrecondition("quorate: transaction " + pending.id +
                                      " has run before, but one of its spaces was restored or made anew since"));
     }
-    order.terms.patient = repeats_ == 0 && coord::ReasonOf(why_) == coord::Reason::kHeld;
-    order.Retry(why_.ok() ? coord::errors::AttemptOvertaken() : why_, [again = order_] { Try(again); });
+    pending.terms.patient = repeats_ == 0 && coord::ReasonOf(why_) == coord::Reason::kHeld;
+    pending.Retry(why_.ok() ? coord::errors::AttemptOvertaken() : why_, [again = pending_] { Try(again); });
   }
 
   void OnOver() override {
-    if (awaits_revisions_) order_->Answer(votes_);
+    if (awaits_revisions_) pending_->Answer(votes_);
   }
 
   bool BranchIsRefused() const {
@@ -87,7 +87,7 @@ class Asking final : public Proceeding {
         votes_, [this](const Vote& vote) { return (terms_.compares_failed ? vote.second : vote.first).code != 0; });
   }
 
-  const OrderPtr order_;
+  const PendingTransactionPtr pending_;
   std::vector<Vote> votes_;
   std::size_t yeses_ = 0, repeats_ = 0;
   Status why_;
@@ -95,33 +95,33 @@ class Asking final : public Proceeding {
   bool vote_unheard_ = false;
 };
 
-void Try(const OrderPtr& order) {
-  TransactionContext& context = order->context;
-  for (const GroupId group : order->terms.groups) {
+void Try(const PendingTransactionPtr& pending) {
+  TransactionContext& context = pending->context;
+  for (const GroupId group : pending->terms.groups) {
     if (!context.silent.contains(group)) continue;
-    return context.Barrier(group, order->deadline_ns, [order, group](const Status& passed) {
-      if (!passed.ok()) return order->Retry(InSpace(passed, order->context.NameOf(group)), [order] { Try(order); });
-      order->context.silent.erase(group);
-      Try(order);
+    return context.Barrier(group, pending->deadline_ns, [pending, group](const Status& passed) {
+      if (!passed.ok()) return pending->Retry(InSpace(passed, pending->context.NameOf(group)), [pending] { Try(pending); });
+      pending->context.silent.erase(group);
+      Try(pending);
     });
   }
-  order->outbox.Flush();  // what has ended lets go of its keys first
-  std::make_shared<Asking>(order)->GoOn();
+  pending->outbox.Flush();  // what has ended lets go of its keys first
+  std::make_shared<Asking>(pending)->GoOn();
 }
 
-void TryAlone(const OrderPtr& order) {
-  order->terms.attempt = order->context.NewAttempt();
-  order->Prepare(0, order->terms, [order](const Result<Vote>& vote) {
-    if (vote.ok()) return order->Answer({*vote});
-    order->in_doubt = order->in_doubt || (order->writes && coord::MayHaveHappened(vote.status()));
-    if (order->terms.made_ms == 0 || !IsSilence(vote.status())) return order->Fail(vote.status());
-    order->Retry(vote.status(), [order] { TryAlone(order); });
+void TryAlone(const PendingTransactionPtr& pending) {
+  pending->terms.attempt = pending->context.NewAttempt();
+  pending->Prepare(0, pending->terms, [pending](const Result<Vote>& vote) {
+    if (vote.ok()) return pending->Answer({*vote});
+    pending->in_doubt = pending->in_doubt || (pending->writes && coord::MayHaveHappened(vote.status()));
+    if (pending->terms.made_ms == 0 || !IsSilence(vote.status())) return pending->Fail(vote.status());
+    pending->Retry(vote.status(), [pending] { TryAlone(pending); });
   });
 }
 
 // Rounds of reads, until one finds nothing changed: then all spaces were so at the moment before it began.
 struct Reading {
-  OrderPtr order;
+  PendingTransactionPtr pending;
   std::vector<Vote> votes;
   int overtaken = -1;
   std::size_t awaited = 0;
@@ -132,27 +132,27 @@ struct Reading {
 void ReadRound(const std::shared_ptr<Reading>& reading);
 
 void AfterRound(const std::shared_ptr<Reading>& reading) {
-  Order& order = *reading->order;
-  if (!reading->why.ok()) return order.Retry(std::exchange(reading->why, {}), [reading] { ReadRound(reading); });
-  const bool alone = order.terms.way == Way::kAlone;
-  if (!reading->changed || (alone && reading->votes.front().standing.sealed) || QUORATE_BUG(across_reader_sees_half))
-    return order.Answer(reading->votes);
+  PendingTransaction& pending = *reading->pending;
+  if (!reading->why.ok()) return pending.Retry(std::exchange(reading->why, {}), [reading] { ReadRound(reading); });
+  const bool alone = pending.terms.mode == CommitMode::kAlone;
+  if (!reading->changed || (alone && reading->votes.front().state.sealed) || QUORATE_BUG(across_reader_sees_half))
+    return pending.Answer(reading->votes);
   if (++reading->overtaken < kOvertakenReadsMax) return ReadRound(reading);
-  order.terms.patient = true;
-  alone ? TryAlone(reading->order) : Try(reading->order);
+  pending.terms.patient = true;
+  alone ? TryAlone(reading->pending) : Try(reading->pending);
 }
 
 void ReadRound(const std::shared_ptr<Reading>& reading) {
-  Order& order = *reading->order;
-  reading->awaited = order.shares.size();
+  PendingTransaction& pending = *reading->pending;
+  reading->awaited = pending.shares.size();
   reading->changed = false;
-  for (std::size_t place = 0; place < order.shares.size(); ++place) {
-    coord::PartQuery query{Encode(Question{order.shares[place].encoded, reading->votes[place].revision})};
-    order.context.ReadLatest(order.terms.groups[place], order.ContextFor(place), std::move(query),
+  for (std::size_t place = 0; place < pending.shares.size(); ++place) {
+    coord::PartQuery query{Encode(Question{pending.shares[place].encoded, reading->votes[place].revision})};
+    pending.context.ReadLatest(pending.terms.groups[place], pending.ContextFor(place), std::move(query),
                           [reading, place](const Result<coord::Answer>& answer) {
                             Result<Vote> vote = MessageIn<Vote>(BytesOf(answer));
                             if (!vote.ok()) {
-                              reading->why = InSpace(vote.status(), reading->order->shares[place].space);
+                              reading->why = InSpace(vote.status(), reading->pending->shares[place].space);
                             } else if (!vote->unchanged) {
                               reading->changed = true;
                               reading->votes[place] = *std::move(vote);
@@ -175,18 +175,18 @@ Status CheckAge(const std::string& id, std::uint64_t now_ms) {
 
 }  // namespace
 
-void Run(const OrderPtr& order) {
-  TransactionContext& context = order->context;
-  Terms& terms = order->terms;
-  const bool named = !order->id.empty();
-  if (!named) order->id = txn::MakeTransactionId(context.wall_ms(), context.space_context.random.Next());
-  if (const Status young = CheckAge(order->id, context.wall_ms()); !young.ok()) return order->Fail(young);
-  terms.id = order->id;
-  order->outbox.Flush();
-  if (!order->writes)
-    return ReadRound(std::make_shared<Reading>(Reading{order, std::vector<Vote>(order->shares.size())}));
-  if (named || terms.way != Way::kAlone) terms.made_ms = *txn::MadeAtMs(order->id);
-  terms.way == Way::kAlone ? TryAlone(order) : Try(order);
+void Run(const PendingTransactionPtr& pending) {
+  TransactionContext& context = pending->context;
+  AttemptSpec& terms = pending->terms;
+  const bool named = !pending->id.empty();
+  if (!named) pending->id = txn::MakeTransactionId(context.wall_ms(), context.space_context.random.Next());
+  if (const Status young = CheckAge(pending->id, context.wall_ms()); !young.ok()) return pending->Fail(young);
+  terms.id = pending->id;
+  pending->outbox.Flush();
+  if (!pending->writes)
+    return ReadRound(std::make_shared<Reading>(Reading{pending, std::vector<Vote>(pending->shares.size())}));
+  if (named || terms.mode != CommitMode::kAlone) terms.made_ms = *txn::MadeAtMs(pending->id);
+  terms.mode == CommitMode::kAlone ? TryAlone(pending) : Try(pending);
 }
 
 }  // namespace quorate::fleet::across

@@ -15,22 +15,22 @@ namespace quorate::fleet {
 namespace {
 
 constexpr std::uint64_t kOrdersBytesMax = 1 << 30;
-constexpr std::uint64_t kOrderBytes = 64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
+constexpr std::uint64_t kTransactionOverheadBytes = 64 << 10;  // besides what it carries: so one set of spaces has 8,192 at most
 
 // No single one shuts all others out.
-std::uint64_t WeightOfOrder(const across::Order& order, std::uint64_t reads_bytes) {
-  std::uint64_t bytes = kOrderBytes + reads_bytes;
-  for (const across::Order::Share& share : order.shares) bytes += 2 * share.encoded.size();
+std::uint64_t CostOfTransaction(const across::PendingTransaction& pending, std::uint64_t reads_bytes) {
+  std::uint64_t bytes = kTransactionOverheadBytes + reads_bytes;
+  for (const across::PendingTransaction::Share& share : pending.shares) bytes += 2 * share.encoded.size();
   return std::min(bytes, kOrdersBytesMax / 4);
 }
 
-txn::HeldPart DescribeHeld(const across::TransactionContext& context, GroupId group, const across::Held& held) {
-  const across::Terms& terms = held.terms;
+txn::PreparedPart DescribeLockedPart(const across::TransactionContext& context, GroupId group, const across::PreparedPartInfo& locked) {
+  const across::AttemptSpec& terms = locked.spec;
   const txn::RecordName name = across::RecordOf(terms);
-  txn::HeldPart part{context.NameOf(group), name.id,       name.attempt, terms.way == across::Way::kClassic,
-                     terms.attempt.node, held.since_ms, {},           {}};
+  txn::PreparedPart part{context.NameOf(group), name.id,       name.attempt, terms.mode == across::CommitMode::kClassic,
+                     terms.attempt.node, locked.since_ms, {},           {}};
   for (const GroupId other : terms.groups) part.spaces.push_back(context.NameOf(other));
-  for (const across::Hold& hold : held.keys) part.keys.push_back({hold.key, hold.end, hold.alone});
+  for (const across::IntentLock& lock : locked.keys) part.keys.push_back({lock.key, lock.end, lock.alone});
   return part;
 }
 
@@ -51,23 +51,23 @@ struct Transactions::Parts {
   }
 
   // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
-  across::OrderPtr Take(txn::Transaction transaction, Answered done) {
+  across::PendingTransactionPtr Take(txn::Transaction transaction, Answered done) {
     const std::uint64_t reads_bytes = transaction.reads_bytes;
-    across::OrderPtr order = across::Order::Take(context, outbox, std::move(transaction), std::move(done));
-    if (order == nullptr) return nullptr;
-    const std::uint64_t bytes = WeightOfOrder(*order, reads_bytes);
-    const auto share = shares.try_emplace(order->terms.groups, quota_pool).first;
+    across::PendingTransactionPtr pending = across::PendingTransaction::Take(context, outbox, std::move(transaction), std::move(done));
+    if (pending == nullptr) return nullptr;
+    const std::uint64_t bytes = CostOfTransaction(*pending, reads_bytes);
+    const auto share = shares.try_emplace(pending->terms.groups, quota_pool).first;
     if (!share->second.Has(bytes)) {
       Give(share, 0);
-      order->Fail(coord::errors::TooManyRequests());
+      pending->Fail(coord::errors::TooManyRequests());
       return nullptr;
     }
     share->second.Take(bytes);
-    order->done = [this, share, bytes, tell = std::move(order->done)](Result<txn::TransactionAnswer> answer) {
+    pending->done = [this, share, bytes, tell = std::move(pending->done)](Result<txn::TransactionAnswer> answer) {
       Give(share, bytes);
       tell(std::move(answer));
     };
-    return order;
+    return pending;
   }
 
   void Give(Shares::iterator share, std::uint64_t bytes) {
@@ -93,12 +93,12 @@ void Transactions::Precheck(const txn::Transaction& transaction, std::function<v
 }
 
 void Transactions::Run(txn::Transaction transaction, Answered done) {
-  if (const auto order = parts_->Take(std::move(transaction), std::move(done))) across::Run(order);
+  if (const auto pending = parts_->Take(std::move(transaction), std::move(done))) across::Run(pending);
 }
 
 void Transactions::Prepare(const txn::RecordName& record, txn::Transaction transaction, Answered done) {
   transaction.id = record.id;
-  if (const auto order = parts_->Take(std::move(transaction), std::move(done))) across::PrepareUnder(record, order);
+  if (const auto pending = parts_->Take(std::move(transaction), std::move(done))) across::PrepareUnder(record, pending);
 }
 
 void Transactions::Finish(const txn::RecordName& record, std::vector<GroupId> groups,
@@ -106,28 +106,28 @@ void Transactions::Finish(const txn::RecordName& record, std::vector<GroupId> gr
   across::FinishUnder(parts_->context, parts_->outbox, record, std::move(groups), std::move(done));
 }
 
-void Transactions::List(std::optional<GroupId> only, std::function<void(txn::HeldParts)> done) {
+void Transactions::List(std::optional<GroupId> only, std::function<void(txn::PreparedParts)> done) {
   across::TransactionContext& context = parts_->context;
   std::vector<GroupId> groups{only.value_or(coord::kSystemGroup)};
   for (const auto& [group, space] : context.space_context.table().all()) {
     if (!only && (space.phase == coord::Space::Phase::kServing || space.phase == coord::Space::Phase::kClosing))
       groups.push_back(group);
   }
-  const auto all = std::make_shared<txn::HeldParts>();
+  const auto all = std::make_shared<txn::PreparedParts>();
   const auto ask = [&context, groups, all](std::size_t i, const Done& next) {
     context.ReadLocally(groups[i], context.AsServer(), coord::PartQuery{across::Encode(across::Question())},
                      [&context, group = groups[i], all, next](const Result<coord::Answer>& answer) {
-                       const auto held = across::MessageIn<std::vector<across::Held>>(across::BytesOf(answer));
-                       if (held.ok()) {
-                         for (const across::Held& one : *held) all->parts.push_back(DescribeHeld(context, group, one));
-                       } else if (!across::IsDeleted(held.status())) {
+                       const auto locked = across::MessageIn<std::vector<across::PreparedPartInfo>>(across::BytesOf(answer));
+                       if (locked.ok()) {
+                         for (const across::PreparedPartInfo& one : *locked) all->parts.push_back(DescribeLockedPart(context, group, one));
+                       } else if (!across::IsDeleted(locked.status())) {
                          all->unheard.push_back(context.NameOf(group));
                        }
                        next({});
                      });
   };
   context.ForEach(groups.size(), ask, [all, done = std::move(done)](const Status&) {
-    std::ranges::stable_sort(all->parts, {}, &txn::HeldPart::since_ms);
+    std::ranges::stable_sort(all->parts, {}, &txn::PreparedPart::since_ms);
     done(std::move(*all));
   });
 }

@@ -26,7 +26,7 @@ struct TransactionCounts {
   std::uint64_t retries = 0;   // further attempts, mostly after conflicts
   std::uint64_t resolved = 0;  // parts that were ended for another
   // Now, in the spaces that it leads:
-  std::uint64_t held = 0, oldest_held_ms = 0;
+  std::uint64_t lock_holders = 0, oldest_lock_ms = 0;
 };
 
 // For a backup: while it is closed, its spaces have every transaction whole or not at all.
@@ -68,7 +68,7 @@ class Transactions {
               std::function<void(Result<txn::Outcome>)> done);
 
   // Of one space, or else of all; also of those without a quorum. In the server's name: it shows keys.
-  void List(std::optional<GroupId> only, std::function<void(txn::HeldParts)> done);
+  void List(std::optional<GroupId> only, std::function<void(txn::PreparedParts)> done);
   const TransactionCounts& counts() const;
 
   // ---- backups: close, pin each space behind a read barrier, open.

@@ -139,7 +139,7 @@ class Place {
     (void)store_.LeaseRevoke(request);
   }
   // Whether it is ours, for the next seconds at least.
-  bool Hold() {
+  bool AcquireOrRenew() {
     if (dtx::MonotonicMs() < renewed_ms_ + kRenewMs && lease_ != 0) return held_;
     renewed_ms_ = dtx::MonotonicMs();
     if (lease_ != 0) {
@@ -279,8 +279,8 @@ class Reporter {
         words.append(" when that was ended as a person had decided: it may not agree (`quorate dtx show ");
         now.insert(words.append(id).append("`)"));
       }
-      if (!report.held.empty()) {
-        now.insert(name + ": " + std::to_string(report.held.size()) +
+      if (!report.awaiting_operator.empty()) {
+        now.insert(name + ": " + std::to_string(report.awaiting_operator.size()) +
                    " branches wait since the store was restored: look, then `quorate dtx resolve --restored`");
       }
     }
@@ -318,7 +318,7 @@ void Recover(client::EtcdClient& store, const std::string& name, const std::vect
   std::uint64_t identified_ms = 0;
   std::uint64_t looked_ms = 0;
   while (!stop) {
-    if (!place.Hold()) {
+    if (!place.AcquireOrRenew()) {
       std::this_thread::sleep_for(milliseconds(500));
       continue;
     }

@@ -97,14 +97,14 @@ class Runner {
     std::vector<std::string> participants = names_;
     if (!steps_.spaces.empty()) participants.emplace_back(kSpaces);
     txn::TwoPhase core(participants);
-    for (std::vector<txn::Order> orders = core.Next(); !orders.empty(); orders = core.Next()) {
+    for (std::vector<txn::StepRequest> orders = core.Next(); !orders.empty(); orders = core.Next()) {
       std::vector<std::future<txn::Said>> of_databases;
-      for (const txn::Order& order : orders) {
+      for (const txn::StepRequest& order : orders) {
         if (!order.database.empty())
           of_databases.push_back(std::async(std::launch::async, [this, order] { return Do(order); }));
       }
       std::size_t next = 0;
-      for (const txn::Order& order : orders) {
+      for (const txn::StepRequest& order : orders) {
         if (!order.database.empty()) {
           core.On(order, of_databases[next++].get());
         } else {
@@ -117,7 +117,7 @@ class Runner {
   }
 
  private:
-  txn::Said Do(const txn::Order& order) {
+  txn::Said Do(const txn::StepRequest& order) {
     if (order.database == kSpaces) return DoInSpaces(order.step);
     Part& part = parts_.at(order.database);
     switch (order.step) {
@@ -183,7 +183,7 @@ class Runner {
     return Status(StatusCode::kAlreadyExists, "transaction " + id_ + " committed something else: use another id");
   }
 
-  void AskLedger(const txn::Order& order, txn::TwoPhase* core) {
+  void AskLedger(const txn::StepRequest& order, txn::TwoPhase* core) {
     if (order.step == txn::Step::kBegin) {
       const Result<txn::Entry> begun = Begin();
       refused_ = !begun.ok() && !options_.id.empty();

@@ -23,9 +23,9 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
 
   // False: the channel is not ready.
   bool Start(net::GrpcChannel* channel) {
-    under_way_ = channel->Unary(path_, message_, this, kTimeoutNs, &metadata_);
-    if (under_way_ != nullptr) self_ = shared_from_this();
-    return under_way_ != nullptr;
+    client_call_ = channel->Unary(path_, message_, this, kTimeoutNs, &metadata_);
+    if (client_call_ != nullptr) self_ = shared_from_this();
+    return client_call_ != nullptr;
   }
   // True: give it up.
   bool FailedToConnect() { return ++failures_ >= kRounds * store_.addresses_.size(); }
@@ -38,13 +38,13 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
   void Attach(net::ServerCall* call) { call_ = call; }
   void Abandon() {
     call_ = nullptr;
-    if (under_way_ != nullptr) under_way_->Cancel();
+    if (client_call_ != nullptr) client_call_->Cancel();
   }
   bool abandoned() const { return call_ == nullptr; }
 
   void OnMessage(std::string_view message) override { answer_ = message; }
   void OnDone(const net::CallEnd& end) override {
-    under_way_ = nullptr;
+    client_call_ = nullptr;
     const std::shared_ptr<Request> self = std::exchange(self_, nullptr);
     const bool again = end.status.code() == StatusCode::kUnavailable && !end.may_have_run && !abandoned();
     if (again && !FailedToConnect()) return store_.Send(self);
@@ -58,7 +58,7 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
   net::CallMetadata metadata_;
   std::string answer_;
   net::ServerCall* call_ = nullptr;
-  net::ClientCall* under_way_ = nullptr;
+  net::ClientCall* client_call_ = nullptr;
   std::size_t failures_ = 0;
   std::shared_ptr<Request> self_;  // while the channel may call
 };

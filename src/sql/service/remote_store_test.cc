@@ -56,8 +56,8 @@ class StoreMember final : public net::GrpcService {
 };
 
 // Who asks here, with a token.
-struct Asker final : net::ServerCall {
-  Asker(RemoteStore& store, const std::string& method, std::string_view message)
+struct TestCall final : net::ServerCall {
+  TestCall(RemoteStore& store, const std::string& method, std::string_view message)
       : handler(store.Open("/etcdserverpb.KV/" + method, *this)) {
     handler->OnMessage(message);
     handler->OnHalfClose();
@@ -104,7 +104,7 @@ struct RemoteStoreTest : testing::Test {
 };
 
 TEST_F(RemoteStoreTest, AnswersAndErrorsComeBackAsTheyAre) {
-  Asker good(store, "Echo", "hello"), bad(store, "Fail", "no");
+  TestCall good(store, "Echo", "hello"), bad(store, "Fail", "no");
   ASSERT_TRUE(Until([&] { return good.end && bad.end; }));
   EXPECT_TRUE(good.end->ok());
   EXPECT_THAT(good.messages, ElementsAre("hello"));
@@ -114,19 +114,19 @@ TEST_F(RemoteStoreTest, AnswersAndErrorsComeBackAsTheyAre) {
 }
 
 TEST_F(RemoteStoreTest, AMemberThatIsGoneIsPassedOverUnlessItMayHaveSeenTheRequest) {
-  Asker write(store, "Keep", "write");
+  TestCall write(store, "Keep", "write");
   ASSERT_TRUE(Until([&] { return !HeardBy(0).empty(); }));
   servers[0].Run([&] { servers[0].listener().Close(); });
   ASSERT_TRUE(Until([&] { return write.end.has_value(); }));
   EXPECT_EQ(write.end->code(), StatusCode::kUnavailable);
-  Asker next(store, "Echo", "next");
+  TestCall next(store, "Echo", "next");
   ASSERT_TRUE(Until([&] { return next.end.has_value(); }));
   EXPECT_TRUE(next.end->ok()) << next.end->message();
   EXPECT_THAT(HeardBy(1), ElementsAre("next"));
 }
 
 TEST_F(RemoteStoreTest, WhoHasLeftIsNotAnswered) {
-  Asker gone(store, "Keep", "first");
+  TestCall gone(store, "Keep", "first");
   ASSERT_TRUE(Until([&] { return !HeardBy(0).empty(); }));
   gone.Leave();
   servers[0].Run([&] {
@@ -134,7 +134,7 @@ TEST_F(RemoteStoreTest, WhoHasLeftIsNotAnswered) {
     members[0].kept->Send("late");
     members[0].kept->Finish(Status::Ok());
   });
-  Asker next(store, "Echo", "next");
+  TestCall next(store, "Echo", "next");
   ASSERT_TRUE(Until([&] { return next.end.has_value(); }));
   EXPECT_THAT(gone.messages, IsEmpty());
 }

@@ -332,13 +332,13 @@ IOStatus GuardedFiles::LinkFile(const std::string& from, const std::string& to, 
 
 IOStatus GuardedFiles::LockFile(const std::string& path, const Options& options, rocksdb::FileLock** out,
                                 Debug* debug) {
-  bool held = false;
+  bool held_elsewhere = false;
   IOStatus status = MakeOnce(path, [&] {
     IOStatus locked = FileSystemWrapper::LockFile(path, options, out, debug);
-    held = !locked.ok() && errno == EAGAIN;
+    held_elsewhere = !locked.ok() && errno == EAGAIN;
     return locked;
   });
-  if (held) status = IOStatus::Busy(path + ": another process holds it");
+  if (held_elsewhere) status = IOStatus::Busy(path + ": another process holds it");
   return status;
 }
 

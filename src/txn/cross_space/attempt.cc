@@ -7,7 +7,7 @@ namespace quorate::txn {
 Attempt::Attempt(std::size_t places, bool classic)
     : all_(static_cast<Places>((std::uint64_t{1} << places) - 1)), classic_(classic) {}
 
-Attempt Attempt::ForAsker(std::size_t places, bool classic, bool in_order, std::size_t first) {
+Attempt Attempt::ForCoordinator(std::size_t places, bool classic, bool in_order, std::size_t first) {
   Attempt attempt(places, classic);
   attempt.first_ = static_cast<std::uint8_t>(first);
   attempt.Begin(Phase::kPreparing, Move::Verb::kPrepare, in_order ? Places{1} << first : attempt.all_);
@@ -42,20 +42,20 @@ bool Attempt::IsAwaited(const Request& request) {
   return true;
 }
 
-void Attempt::On(const Request& request, const Standing& standing) {
+void Attempt::On(const Request& request, const ParticipantState& state) {
   if (!IsAwaited(request)) return;
-  if (IsInquiring() && standing.stage != Stage::kPrepared) return Finish(standing.stage, all_);
-  if (IsInquiring() && (standing.lost & ~lost_) != 0) return DoWithout(standing.lost);
+  if (IsInquiring() && state.stage != Stage::kPrepared) return Finish(state.stage, all_);
+  if (IsInquiring() && (state.lost & ~lost_) != 0) return DoWithout(state.lost);
   const Places place = Places{1} << request.place;
-  if (standing.stage == Stage::kPrepared) {
+  if (state.stage == Stage::kPrepared) {
     tally_.prepared |= place;
-    tally_.compares_hold &= standing.compares_hold;
-    tally_.can_first &= standing.can_first;
-    tally_.can_second &= standing.can_second;
-    tally_.sealed &= standing.sealed;
+    tally_.compares_hold &= state.compares_hold;
+    tally_.can_first &= state.can_first;
+    tally_.can_second &= state.can_second;
+    tally_.sealed &= state.sealed;
   }
-  if (IsCommitted(standing.stage)) tally_.committed |= place;
-  if (standing.stage == Stage::kAborted) tally_.aborted |= place;
+  if (IsCommitted(state.stage)) tally_.committed |= place;
+  if (state.stage == Stage::kAborted) tally_.aborted |= place;
   GoOn();
 }
 

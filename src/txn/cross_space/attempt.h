@@ -25,7 +25,7 @@ namespace quorate::txn {
 class Attempt {
  public:
   using Stage = coord::across::Stage;
-  using Standing = coord::across::Standing;
+  using ParticipantState = coord::across::ParticipantState;
   using Move = coord::across::Move;
   using Places = coord::across::Places;
 
@@ -42,10 +42,10 @@ class Attempt {
 
   // `in_order`: one space after the other, so that each Prepare may wait for its keys. It then starts at the place
   // `first`, goes on to the last place, and continues from place 0. Place 0 decides the classic way in any order.
-  static Attempt ForAsker(std::size_t places, bool classic, bool in_order, std::size_t first = 0);
+  static Attempt ForCoordinator(std::size_t places, bool classic, bool in_order, std::size_t first = 0);
   static Attempt ForResolver(std::size_t places, bool classic);
 
-  void On(const Request& request, const Standing& standing);
+  void On(const Request& request, const ParticipantState& state);
   void On(const Request& request, Trouble trouble);
   std::vector<Request> TakeRequests() { return std::exchange(requests_, {}); }
 

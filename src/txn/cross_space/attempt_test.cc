@@ -32,7 +32,7 @@ class AttemptExplorer {
   std::string Explore() {
     Number({});
     World first;
-    Adopt(&first, 0, {Attempt::ForAsker(scope_.places, scope_.classic, scope_.in_order, scope_.first), {}});
+    Adopt(&first, 0, {Attempt::ForCoordinator(scope_.places, scope_.classic, scope_.in_order, scope_.first), {}});
     for (Reach(first); !open_.empty() && flaw_.empty(); open_.pop_front()) Expand(*open_.front());
     return flaw_.empty() && told_.size() < 3 ? "not every outcome was reached" : flaw_;
   }
@@ -40,7 +40,7 @@ class AttemptExplorer {
 
  private:
   using Stage = Attempt::Stage;
-  using Standing = Attempt::Standing;
+  using ParticipantState = Attempt::ParticipantState;
   using Move = Attempt::Move;
   using Request = Attempt::Request;
   using Trouble = Attempt::Trouble;
@@ -52,7 +52,7 @@ class AttemptExplorer {
     auto operator<=>(const Actor&) const = default;
   };
   struct Place {
-    Standing standing;
+    ParticipantState state;
     Stage vote = Stage::kUnheard;  // the outcome that its yes asks for
     Stage end = Stage::kUnheard;   // what became of that yes
     auto operator<=>(const Place&) const = default;
@@ -89,9 +89,9 @@ class AttemptExplorer {
   }
 
   static void Take(Place* place, const Move& move) {
-    const Standing before = std::exchange(place->standing, After(place->standing, move));
-    if (before.stage == Stage::kPrepared && place->standing.stage != Stage::kPrepared)
-      place->end = place->standing.stage;
+    const ParticipantState before = std::exchange(place->state, After(place->state, move));
+    if (before.stage == Stage::kPrepared && place->state.stage != Stage::kPrepared)
+      place->end = place->state.stage;
   }
 
   // The worlds after it; none: it is refused. The last space's compares may fail, or its branch.
@@ -99,7 +99,7 @@ class AttemptExplorer {
     std::vector<World> all;
     if (request.move.verb != Verb::kPrepare) {
       Take(&all.emplace_back(world).truth.places.at(request.place), request.move);
-    } else if (MayPrepare(world.truth.places.at(request.place).standing.stage)) {
+    } else if (MayPrepare(world.truth.places.at(request.place).state.stage)) {
       for (const Stage vote : {Stage::kFirst, Stage::kSecond, Stage::kAborted}) {
         all.emplace_back(world).truth.places.at(request.place) = {
             {Stage::kPrepared, vote != Stage::kSecond, vote == Stage::kFirst, true}, vote};
@@ -117,7 +117,7 @@ class AttemptExplorer {
       Adopt(&next, slot, std::move(actor));
       Reach(std::move(next));
     };
-    for (const World& next : Executed(world, request)) tell(next, next.truth.places.at(request.place).standing);
+    for (const World& next : Executed(world, request)) tell(next, next.truth.places.at(request.place).state);
     if (request.move.verb == Verb::kPrepare) tell(world, Trouble::kRefused);
     if (const Attempt::Places place = 1U << request.place; (scope_.deleted & place) != 0) {
       World next = world;
@@ -133,7 +133,7 @@ class AttemptExplorer {
 
   void Expand(const World& world) {
     const auto has_row = [](const Place& place) {
-      return place.standing.stage == Stage::kPrepared || IsCommitted(place.standing.stage);
+      return place.state.stage == Stage::kPrepared || IsCommitted(place.state.stage);
     };
     for (std::size_t slot = 0; slot <= scope_.resolvers; ++slot) {
       for (const Request& request : actors_[world.actors.at(slot)]->asked) Answer(world, slot, request);
@@ -157,9 +157,9 @@ class AttemptExplorer {
   void Reach(World world) {
     std::erase_if(world.strays, [&world](const Request& stray) {
       const Place& place = world.truth.places.at(stray.place);
-      const Stage stage = place.standing.stage;
+      const Stage stage = place.state.stage;
       if (stray.move.verb == Verb::kPrepare) return place.vote != Stage::kUnheard || !MayPrepare(stage);
-      return stage == Stage::kAborted || After(place.standing, stray.move) == place.standing;
+      return stage == Stage::kAborted || After(place.state, stray.move) == place.state;
     });
     std::ranges::sort(world.strays);
     world.strays.erase(std::unique(world.strays.begin(), world.strays.end()), world.strays.end());
@@ -177,7 +177,7 @@ class AttemptExplorer {
         Place& place = truth.places.at(request.place);
         Take(&place, request.move);
         (truth.deleted >> request.place & 1) != 0 ? resolver.On(request, Trouble::kLost)
-                                                  : resolver.On(request, place.standing);
+                                                  : resolver.On(request, place.state);
       }
     }
     return truth;
@@ -190,7 +190,7 @@ class AttemptExplorer {
       const Place& place = truth.places.at(number);
       allowed = std::max(allowed, place.vote == Stage::kUnheard ? Stage::kAborted : place.vote);
       if ((truth.deleted >> number & 1) != 0) continue;
-      if (place.standing.stage != Stage::kForgotten) flaw_ = "a resolver leaves something behind";
+      if (place.state.stage != Stage::kForgotten) flaw_ = "a resolver leaves something behind";
       ends.insert(place.vote == Stage::kUnheard ? Stage::kAborted : place.end);
     }
     if (ends.empty()) return;
@@ -239,7 +239,7 @@ TEST(AttemptStates, WithPlaceZeroPreparedLast) {
 }
 
 TEST(Attempt, PreparesPlaceZeroLastAndStillLogsTheClassicDecisionThere) {
-  Attempt attempt = Attempt::ForAsker(32, /*classic=*/true, /*in_order=*/true, /*first=*/1);
+  Attempt attempt = Attempt::ForCoordinator(32, /*classic=*/true, /*in_order=*/true, /*first=*/1);
   for (std::size_t step = 1; step <= 32; ++step) {
     const std::vector<Attempt::Request> prepares = attempt.TakeRequests();
     ASSERT_EQ(prepares.size(), 1U);
@@ -258,7 +258,7 @@ TEST(AttemptStates, WithASpaceDeletedByForce) {
 
 TEST(Attempt, IsCommittedByItsVotesAloneAndTheClassicOneARoundLater) {
   for (const bool classic : {false, true}) {
-    Attempt attempt = Attempt::ForAsker(32, classic, false);
+    Attempt attempt = Attempt::ForCoordinator(32, classic, false);
     const std::vector<Attempt::Request> prepares = attempt.TakeRequests();
     EXPECT_EQ(prepares.size(), 32U);
     for (const Attempt::Request& request : prepares) attempt.On(request, {Attempt::Stage::kPrepared, true, true, true});

@@ -35,7 +35,7 @@ struct ModelDatabase {
 
 // A request on its way whose sender does not wait any more.
 struct Late {
-  Order order;
+  StepRequest step_request;
 };
 // A question of recovery; `answer`: it has been carried out, and the answer is on its way.
 struct Flight {
@@ -50,7 +50,7 @@ struct World {
   ModelStore store;
   std::map<std::string, ModelDatabase> databases;
   std::optional<TwoPhase> program;
-  std::vector<Order> orders;
+  std::vector<StepRequest> orders;
   std::vector<Late> late;
   Recovery recovery;
   std::vector<Flight> flights;
@@ -99,10 +99,10 @@ class Model {
       text += std::to_string(static_cast<int>(database.branch)) + (database.foreign ? "f" : "-");
     }
     std::multiset<std::string> unordered;
-    for (const Order& order : world.orders)
-      unordered.insert("o" + std::to_string(static_cast<int>(order.step)) + order.database);
+    for (const StepRequest& step_request : world.orders)
+      unordered.insert("o" + std::to_string(static_cast<int>(step_request.step)) + step_request.database);
     for (const Late& late : world.late)
-      unordered.insert("l" + std::to_string(static_cast<int>(late.order.step)) + late.order.database);
+      unordered.insert("l" + std::to_string(static_cast<int>(late.step_request.step)) + late.step_request.database);
     for (const std::string& one : unordered) text += one;
     text += world.recovery.Describe();
     for (const Flight& flight : world.flights) text += flight.answer ? "A" + AnswerText(*flight.answer) : "q";
@@ -140,21 +140,21 @@ class Model {
     const auto add = [next](World changed) { next->push_back(std::move(changed)); };
     if (world.program) {
       World ready = world;
-      if (std::vector<Order> orders = ready.program->Next(); !orders.empty()) {
+      if (std::vector<StepRequest> orders = ready.program->Next(); !orders.empty()) {
         ready.orders.insert(ready.orders.end(), orders.begin(), orders.end());
         return add(std::move(ready));  // it only hands over what it wants: nothing can come before that
       }
     }
-    for (std::size_t i = 0; i < world.orders.size(); ++i) OrderSteps(world, i, add);
+    for (std::size_t i = 0; i < world.orders.size(); ++i) ClientSteps(world, i, add);
     for (std::size_t i = 0; i < world.late.size(); ++i) {
       World dropped = world;
-      const Order order = dropped.late[i].order;
+      const StepRequest step_request = dropped.late[i].step_request;
       dropped.late.erase(dropped.late.begin() + static_cast<std::ptrdiff_t>(i));
       World lands = dropped;
-      EndSession(&dropped, order.database);
+      EndSession(&dropped, step_request.database);
       add(std::move(dropped));
-      CarryOut(&lands, order);
-      EndSession(&lands, order.database);
+      CarryOut(&lands, step_request);
+      EndSession(&lands, step_request.database);
       add(std::move(lands));
     }
     if (world.program && world.crashes > 0) {
@@ -177,27 +177,27 @@ class Model {
   }
 
   template <class Add>
-  void OrderSteps(const World& world, std::size_t i, const Add& add) {
+  void ClientSteps(const World& world, std::size_t i, const Add& add) {
     World base = world;
-    const Order order = base.orders[i];
+    const StepRequest step_request = base.orders[i];
     base.orders.erase(base.orders.begin() + static_cast<std::ptrdiff_t>(i));
     World good = base;
-    Tell(&good, order, CarryOut(&good, order));
+    Tell(&good, step_request, CarryOut(&good, step_request));
     add(std::move(good));
     if (world.faults == 0) return;
     --base.faults;
     World lost = base;  // done, and nobody hears of it
-    CarryOut(&lost, order);
-    Tell(&lost, order, Reply{Said::kUnknown, std::nullopt});
+    CarryOut(&lost, step_request);
+    Tell(&lost, step_request, Reply{Said::kUnknown, std::nullopt});
     add(std::move(lost));
-    base.late.push_back({order});  // perhaps later
-    Tell(&base, order, Reply{Said::kUnknown, std::nullopt});
+    base.late.push_back({step_request});  // perhaps later
+    Tell(&base, step_request, Reply{Said::kUnknown, std::nullopt});
     add(std::move(base));
   }
 
   World Crash(World world) {
     --world.crashes;
-    for (const Order& order : world.orders) world.late.push_back({order});
+    for (const StepRequest& step_request : world.orders) world.late.push_back({step_request});
     world.orders.clear();
     world.program.reset();
     for (const auto& [name, database] : world.databases) EndSession(&world, name);
@@ -207,7 +207,7 @@ class Model {
   static void EndSession(World* world, const std::string& database) {
     if (database.empty()) return;
     for (const Late& late : world->late) {
-      if (late.order.database == database) return;
+      if (late.step_request.database == database) return;
     }
     At& branch = world->databases.at(database).branch;
     if (branch == At::kActive) branch = At::kNothing;
@@ -260,8 +260,8 @@ class Model {
     std::optional<Outcome> outcome;
   };
 
-  Reply CarryOut(World* world, const Order& order) {
-    if (order.step == Step::kBegin) {
+  Reply CarryOut(World* world, const StepRequest& step_request) {
+    if (step_request.step == Step::kBegin) {
       const BeginArguments arguments{kId, {"a", "b"}, 0, kLimitMs, false};
       if (behind_) {
         DecideArguments former{.id = kFormer, .now_ms = 1};
@@ -272,8 +272,8 @@ class Model {
       const Begin begun = Run(&world->store, Begin(who_, arguments));
       return {begun.result().ok() ? Said::kYes : Said::kNo, std::nullopt};
     }
-    if (order.step == Step::kDecide || order.step == Step::kAbort) {
-      const bool commit = order.step == Step::kDecide;
+    if (step_request.step == Step::kDecide || step_request.step == Step::kAbort) {
+      const bool commit = step_request.step == Step::kDecide;
       DecideArguments arguments{kId, 1, commit ? Outcome::kCommit : Outcome::kAbort, commit, commit ? "d" : "", "", 1};
       const Decide decided = Run(&world->store, Decide(who_, arguments), world->compares_hold);
       if (!decided.result().ok()) violation_ = decided.result().status().message();
@@ -281,8 +281,8 @@ class Model {
       if (commit) world->compares_hold = false;
       return {Said::kYes, decided.result().ok() ? *decided.result() : Outcome::kExpired};
     }
-    At& branch = world->databases.at(order.database).branch;
-    switch (order.step) {
+    At& branch = world->databases.at(step_request.database).branch;
+    switch (step_request.step) {
       case Step::kWork:
         branch = At::kActive;
         return {};
@@ -300,11 +300,11 @@ class Model {
     }
   }
 
-  void Tell(World* world, const Order& order, const Reply& reply) {
+  void Tell(World* world, const StepRequest& step_request, const Reply& reply) {
     if (reply.outcome) {
-      world->program->OnOutcome(order, *reply.outcome);
+      world->program->OnOutcome(step_request, *reply.outcome);
     } else {
-      world->program->On(order, reply.said);
+      world->program->On(step_request, reply.said);
     }
     if (world->program->outcome() != Outcome::kOpen) world->told = world->program->outcome();
   }
@@ -379,7 +379,7 @@ class Model {
     ++settled_;
     world.faults = 0;
     if (world.program) world = Crash(std::move(world));
-    for (const Late& late : std::exchange(world.late, {})) CarryOut(&world, late.order);
+    for (const Late& late : std::exchange(world.late, {})) CarryOut(&world, late.step_request);
     for (const auto& [name, database] : world.databases) EndSession(&world, name);
     for (int round = 0; round < 8; ++round) {
       world.now_ms += kLimitMs + 1;
@@ -448,15 +448,15 @@ TEST(TwoPhaseModel, OneThatTheFormerDecisionHasBegunLeavesNoHalves) {
 TEST(TwoPhase, WhatTheLedgerRefusesToWriteIsAborted) {
   TwoPhase program({"a"});
   for (const Step step : {Step::kBegin, Step::kWork, Step::kPrepare}) {
-    const std::vector<Order> orders = program.Next();
-    ASSERT_EQ(orders, (std::vector<Order>{{step, step == Step::kBegin ? "" : "a"}}));
+    const std::vector<StepRequest> orders = program.Next();
+    ASSERT_EQ(orders, (std::vector<StepRequest>{{step, step == Step::kBegin ? "" : "a"}}));
     program.On(orders.front(), Said::kYes);
   }
   program.On(program.Next().front(), Said::kNo);  // kDecide
-  const std::vector<Order> abort = program.Next();
-  ASSERT_EQ(abort, (std::vector<Order>{{Step::kAbort, ""}}));
+  const std::vector<StepRequest> abort = program.Next();
+  ASSERT_EQ(abort, (std::vector<StepRequest>{{Step::kAbort, ""}}));
   program.OnOutcome(abort.front(), Outcome::kAbort);
-  EXPECT_EQ(program.Next(), (std::vector<Order>{{Step::kRollBack, "a"}}));
+  EXPECT_EQ(program.Next(), (std::vector<StepRequest>{{Step::kRollBack, "a"}}));
 }
 
 TEST(TwoPhaseModel, AProgramThatDiesAtAnyMomentLeavesNothingInDoubt) {

@@ -60,7 +60,7 @@ struct RecordName {
 };
 
 // A part that has voted and not ended.
-struct HeldPart {
+struct PreparedPart {
   struct Keys {
     std::string key, end;  // as in RangeRequest
     bool written = false;
@@ -73,8 +73,8 @@ struct HeldPart {
   std::vector<std::string> spaces;  // all that take part
   std::vector<Keys> keys;           // the first 16
 };
-struct HeldParts {
-  std::vector<HeldPart> parts;       // the oldest first; of one space at most 256
+struct PreparedParts {
+  std::vector<PreparedPart> parts;       // the oldest first; of one space at most 256
   std::vector<std::string> unheard;  // spaces
 };
 

@@ -21,8 +21,8 @@ struct LedgerTest : testing::Test {
   Begin Start(const std::string& id, std::vector<std::string> databases = {"a", "b"}, bool retry = false) {
     return ::quorate::txn::Run(&store, Begin(who(), {id, std::move(databases), 100, 1'000, retry}));
   }
-  Decide Commit(const std::string& digest = "d1", bool holds = true, std::uint32_t attempt = 1) {
-    return ::quorate::txn::Run(&store, Decide(who(), {kId, attempt, Outcome::kCommit, true, digest, "", 200}), holds);
+  Decide Commit(const std::string& digest = "d1", bool compares_hold = true, std::uint32_t attempt = 1) {
+    return ::quorate::txn::Run(&store, Decide(who(), {kId, attempt, Outcome::kCommit, true, digest, "", 200}), compares_hold);
   }
   Decide Abort(std::uint32_t attempt = 1) {
     return ::quorate::txn::Run(&store,
@@ -54,10 +54,10 @@ TEST_F(LedgerTest, TheOutcomeStandsWithThePrograms) {
 TEST_F(LedgerTest, ADecisionBeginsTheNextOne) {
   const std::string next = "1766327211124-b";
   const std::string another = "1766327211125-c";
-  const auto decide = [&](const std::string& id, const std::string& then, bool holds = true) {
+  const auto decide = [&](const std::string& id, const std::string& then, bool compares_hold = true) {
     DecideArguments arguments{.id = id, .with_program = true, .digest = "d1", .now_ms = 200};
     arguments.next = BeginArguments{then, {"a", "b"}, 200, 1'200, false};
-    return ::quorate::txn::Run(&store, Decide(who(), arguments), holds);
+    return ::quorate::txn::Run(&store, Decide(who(), arguments), compares_hold);
   };
   const auto open = [&] {
     std::vector<StoredValue> found;
@@ -273,7 +273,7 @@ TEST_F(RecoveryTest, AfterARestoreNothingIsRolledBackAndWhatCommittedIsCommitted
   ASSERT_EQ(ends.size(), 1);
   EXPECT_TRUE(ends[0].commit);
   EXPECT_EQ(ends[0].branch, Branch(kId));
-  EXPECT_THAT(recovery.reports().at("a").held, testing::ElementsAre(Branch(aborted)));
+  EXPECT_THAT(recovery.reports().at("a").awaiting_operator, testing::ElementsAre(Branch(aborted)));
 }
 
 TEST_F(RecoveryTest, WhatAPersonDecidesAndADatabaseDoesNotHoldIsReported) {

@@ -40,8 +40,8 @@ void Recovery::Put(Question what, std::string database, Prepared branch) {
 
 std::vector<Ask> Recovery::Next(std::uint64_t now_ms) {
   for (auto& [database, look] : looks_) {
-    if (look.under_way || look.due_ms > now_ms) continue;
-    look.under_way = true;
+    if (look.in_flight || look.due_ms > now_ms) continue;
+    look.in_flight = true;
     Put(AskPrepared{database}, database);
     look.asked = count_;
   }
@@ -59,7 +59,7 @@ std::vector<Ask> Recovery::Next(std::uint64_t now_ms) {
 std::uint64_t Recovery::due_ms() const {
   std::uint64_t due = ledger_due_ms_;
   for (const auto& [database, look] : looks_) {
-    if (!look.under_way) due = std::min(due, look.due_ms);
+    if (!look.in_flight) due = std::min(due, look.due_ms);
   }
   return due;
 }
@@ -175,7 +175,7 @@ void Recovery::Judge(const std::string& database, Look* look, const Prepared& br
   }
   if (entry.outcome == Outcome::kCommit) return End(database, look, branch, entry, true);
   if (FromBefore(entry) && !(entry.by_person && entry.decided > restored_)) {
-    look->report.held.push_back(branch);
+    look->report.awaiting_operator.push_back(branch);
     return;
   }
   if (entry.outcome == Outcome::kAbort) return End(database, look, branch, entry, false);
@@ -195,7 +195,7 @@ void Recovery::End(const std::string& database, Look* look, const Prepared& bran
 }
 
 void Recovery::Release(const std::string& database, Look* look, std::uint64_t now_ms) {
-  look->under_way = false;
+  look->in_flight = false;
   look->due_ms = std::min(look->expiry_ms, now_ms + options_.interval_ms);
   reports_[database] = look->report;
   reports_[database].missing = missing_[database];
@@ -318,7 +318,7 @@ void Recovery::ForgetWhatHasEnded() {
 std::string Recovery::Describe() const {
   std::string text = std::to_string(ledger_due_ms_) + oldest_after_;
   for (const auto& [database, look] : looks_) {
-    text += "|" + database + (look.under_way ? "+" : "-") + std::to_string(look.due_ms) + "," +
+    text += "|" + database + (look.in_flight ? "+" : "-") + std::to_string(look.due_ms) + "," +
             std::to_string(look.waiting) + look.report.trouble;
     for (const Prepared& branch : look.listed) text += " " + branch.raw;
     // Of the counts only their order matters.

@@ -94,7 +94,7 @@ struct DatabaseReport {
   std::string refusal;  // what it said when a branch was to be ended
   std::vector<Prepared> in_doubt;  // ours, without a final outcome yet
   std::vector<Prepared> strays;    // ours, but the ledger does not know them: the database was restored, perhaps
-  std::vector<Prepared> held;      // to be rolled back once a person has looked at the restored store
+  std::vector<Prepared> awaiting_operator;      // to be rolled back once a person has looked at the restored store
   // Transactions that a person has decided, and of which it held no branch: it may not agree.
   std::vector<std::string> missing;
 };
@@ -118,7 +118,7 @@ class Recovery {
   // One look at a database: list, read what the ledger has on them, end them.
   struct Look {
     std::uint64_t due_ms = 0;
-    bool under_way = false;
+    bool in_flight = false;
     std::uint64_t began = 0;       // by count_, of the last whole list
     std::uint64_t asked = 0;       // by count_, of the list that is under way
     std::vector<Prepared> listed;  // ours, of the last whole list

@@ -33,10 +33,10 @@ Report MakeReport(std::string by, const std::map<std::string, DatabaseReport>& r
     DatabaseLine line{name,
                       0,
                       0,
-                      of.strays.size() + of.held.size(),
+                      of.strays.size() + of.awaiting_operator.size(),
                       OneLine(of.trouble.empty() ? of.refusal : of.trouble),
                       of.missing.size()};
-    for (const auto* branches : {&of.in_doubt, &of.strays, &of.held}) {
+    for (const auto* branches : {&of.in_doubt, &of.strays, &of.awaiting_operator}) {
       line.prepared += branches->size();
       for (const Prepared& branch : *branches) {
         const std::uint64_t made = branch.name ? MadeAtMs(branch.name->transaction).value_or(0) : 0;

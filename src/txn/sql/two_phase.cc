@@ -25,34 +25,34 @@ void TwoPhase::Put(Step step, const std::string& database) {
   orders_.push_back({step, database});
 }
 
-std::vector<Order> TwoPhase::Next() {
+std::vector<StepRequest> TwoPhase::Next() {
   waiting_ += orders_.size();
   return std::exchange(orders_, {});
 }
 
-void TwoPhase::On(const Order& order, Said said) {
+void TwoPhase::On(const StepRequest& request, Said said) {
   --waiting_;
-  if (order.step == Step::kBegin) return OnBegun(said == Said::kYes);
-  if (order.step == Step::kDecide || order.step == Step::kAbort) {
+  if (request.step == Step::kBegin) return OnBegun(said == Said::kYes);
+  if (request.step == Step::kDecide || request.step == Step::kAbort) {
     if (QUORATE_BUG(txn_lost_decision_taken_for_abort)) {
       ++waiting_;
-      return OnOutcome(order, Outcome::kAbort);
+      return OnOutcome(request, Outcome::kAbort);
     }
-    return OnNoOutcome(order.step, said);
+    return OnNoOutcome(request.step, said);
   }
-  Branch& branch = branches_.at(order.database);
-  switch (order.step) {
+  Branch& branch = branches_.at(request.database);
+  switch (request.step) {
     case Step::kWork:
       branch = said == Said::kYes ? Branch::kWorked : Branch::kGone;
       if (said != Said::kYes) {
-        Put(Step::kRollBack, order.database);
+        Put(Step::kRollBack, request.database);
         Fail();
       }
       break;
     case Step::kPrepare:
       // Without an answer it may be prepared, now or later: only the ledger's word ends it.
       branch = said == Said::kYes || said == Said::kUnknown ? Branch::kPrepared : Branch::kGone;
-      if (said == Said::kNo) Put(Step::kRollBack, order.database);  // its session may be somebody's who goes on
+      if (said == Said::kNo) Put(Step::kRollBack, request.database);  // its session may be somebody's who goes on
       if (said == Said::kNo || (said == Said::kUnknown && !QUORATE_BUG(txn_no_answer_taken_for_a_yes))) Fail();
       break;
     default:
@@ -86,7 +86,7 @@ void TwoPhase::Fail() {
 
 void TwoPhase::GiveUp() {
   given_up_ = true;
-  std::erase_if(orders_, [](const Order& order) { return order.step == Step::kDecide || order.step == Step::kAbort; });
+  std::erase_if(orders_, [](const StepRequest& request) { return request.step == Step::kDecide || request.step == Step::kAbort; });
   Fail();
   if (QUORATE_BUG(txn_rolled_back_while_the_decision_is_open)) EndAll(false);
   GoOn();
@@ -120,7 +120,7 @@ void TwoPhase::GoOn() {
   Put(Step::kDecide);
 }
 
-void TwoPhase::OnOutcome(const Order& /*order*/, Outcome outcome) {
+void TwoPhase::OnOutcome(const StepRequest& /*order*/, Outcome outcome) {
   --waiting_;
   outcome_ = outcome;
   // "Expired" says that nobody knows it any more: a person will have to look.

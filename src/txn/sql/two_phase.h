@@ -38,10 +38,10 @@ enum class Said : std::uint8_t {
   kOnlyRead,  // of kPrepare: there is nothing to end
   kUnknown,   // no answer: it may have happened
 };
-struct Order {
+struct StepRequest {
   Step step = Step::kBegin;
   std::string database;  // empty: the ledger
-  friend bool operator==(const Order&, const Order&) = default;
+  friend bool operator==(const StepRequest&, const StepRequest&) = default;
 };
 
 class TwoPhase {
@@ -49,10 +49,10 @@ class TwoPhase {
   // `named`: the branches have their names without the ledger's answer, so that databases work while it is on its way.
   explicit TwoPhase(const std::vector<std::string>& databases, bool named = false);
 
-  std::vector<Order> Next();  // what to do now; each is answered once
-  void On(const Order& order, Said said);
+  std::vector<StepRequest> Next();  // what to do now; each is answered once
+  void On(const StepRequest& request, Said said);
   // Of kDecide and kAbort: what the ledger holds.
-  void OnOutcome(const Order& order, Outcome outcome);
+  void OnOutcome(const StepRequest& request, Outcome outcome);
   // Nobody is to wait any longer: what is not decided is to be aborted, and a lost answer stays unknown.
   void GiveUp();
 
@@ -72,7 +72,7 @@ class TwoPhase {
   void EndAll(bool commit);
 
   std::map<std::string, Branch> branches_;
-  std::vector<Order> orders_;
+  std::vector<StepRequest> orders_;
   std::size_t waiting_ = 0;
   Outcome outcome_ = Outcome::kOpen;
   bool begun_ = false;

@@ -23,12 +23,12 @@ namespace {
 namespace fs = std::filesystem;
 
 // By the lock itself: the process id in the file may be stale, or a container's.
-bool IsHeld(const std::string& lock) {
+bool IsFileLocked(const std::string& lock) {
   const int file = ::open(lock.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return false;
-  const bool held = ::flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  const bool locked = ::flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
   ::close(file);
-  return held;
+  return locked;
 }
 
 bool IsRoots(const fs::path& path) {
@@ -96,7 +96,7 @@ LocalMember ReadDataDirectory(const std::string& path) {
   local.vitals.name = "this machine's member";
   local.vitals.data_dir = path;
   local.vitals.disk = health::DiskSpaceAt(path);
-  local.runs = IsHeld(path + "/lock");
+  local.runs = IsFileLocked(path + "/lock");
   local.foreign_file = ForeignFileIn(path);
   local.state = ReadIdentity(path, &local);
   return local;

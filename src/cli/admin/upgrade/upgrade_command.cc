@@ -74,7 +74,7 @@ std::string NextStep(const Rollout& rollout) {
               : "");
 }
 
-std::string WayBack(const Rollout& rollout) {
+std::string RollbackText(const Rollout& rollout) {
   if (rollout.level == 0) return "Way back: open until a day after the last member was upgraded.";
   const std::string builds = "Way back: to builds that know feature level " + std::to_string(rollout.level);
   if (rollout.rises_in_seconds)
@@ -96,7 +96,7 @@ void PrintRollout(const Rollout& rollout, bool json) {
         .Add("is_leader", member.leads)
         .AddBytes("trouble", member.trouble);
   }
-  if (!json) return PrintLine(table.Text() + NextStep(rollout) + "\n" + WayBack(rollout));
+  if (!json) return PrintLine(table.Text() + NextStep(rollout) + "\n" + RollbackText(rollout));
   JsonObject line;
   line.Add("safe", rollout.Unwell() == nullptr).Add("feature_level", std::uint64_t{rollout.level});
   if (rollout.Unwell() == nullptr && rollout.Behind() != nullptr) line.AddBytes("next", rollout.Behind()->name);
@@ -149,8 +149,8 @@ int FinishUpgrade(const UpgradeArguments& arguments) {
   if (!rollout.ok()) return Fail("upgrade finish", rollout.status());
   const std::uint32_t common = rollout->CommonLevel();
   for (const Rollout::Member& member : rollout->members) {
-    const bool holds_back = common != 0 && common <= rollout->level && &member == rollout->Behind();
-    if (member.knows != 0 && !holds_back) continue;
+    const bool blocks_rise = common != 0 && common <= rollout->level && &member == rollout->Behind();
+    if (member.knows != 0 && !blocks_rise) continue;
     const std::string why =
         member.trouble.empty() ? "runs an older build, or has --feature-level-max: upgrade it first" : member.trouble;
     return Fail("upgrade finish", Status::FailedPrecondition(PastedWord(member.name) + " " + why));

@@ -23,7 +23,7 @@ namespace quorate::cli {
 namespace {
 
 // What the warden is sent. The end of these means Stop.
-struct WardenOrder {
+struct SupervisorMessage {
   std::int64_t token = 0;
   std::chrono::nanoseconds deadline{0};
   std::int64_t signal = 0;
@@ -94,11 +94,11 @@ int Oversee(int socket, pid_t command, std::chrono::nanoseconds deadline, std::c
     }
     if (ended < 0) return outcome;
 
-    WardenOrder order;
+    SupervisorMessage message;
     ssize_t got = 0;
-    while ((got = ::recv(socket, &order, sizeof order, MSG_DONTWAIT)) > 0) {
-      if (order.signal != 0 && command != 0) ::kill(command, static_cast<int>(order.signal));
-      if (!ending) deadline = std::max(deadline, order.deadline);
+    while ((got = ::recv(socket, &message, sizeof message, MSG_DONTWAIT)) > 0) {
+      if (message.signal != 0 && command != 0) ::kill(command, static_cast<int>(message.signal));
+      if (!ending) deadline = std::max(deadline, message.deadline);
     }
     const auto now = client::BootTime();
     if (got == 0) news[0].fd = -1;
@@ -120,7 +120,7 @@ int Oversee(int socket, pid_t command, std::chrono::nanoseconds deadline, std::c
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   ::prctl(PR_SET_NAME, "lock-warden");  // `killall quorate` leaves it to clean up
   int outcome = kCutShort;
-  WardenOrder first;
+  SupervisorMessage first;
   if (::recv(socket, &first, sizeof first, 0) > 0 && client::BootTime() < first.deadline - grace) {
     ::setenv("QUORATE_FENCING_TOKEN", std::to_string(first.token).c_str(), 1);
     const pid_t pid = StartChild(command, mask);
@@ -131,8 +131,8 @@ int Oversee(int socket, pid_t command, std::chrono::nanoseconds deadline, std::c
   ::_exit(0);
 }
 
-void SendOrder(int socket, const WardenOrder& order) {
-  ::send(socket, &order, sizeof order, MSG_NOSIGNAL | MSG_DONTWAIT);
+void SendToSupervisor(int socket, const SupervisorMessage& message) {
+  ::send(socket, &message, sizeof message, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 }  // namespace
@@ -164,11 +164,11 @@ Warden::~Warden() {
 }
 
 void Warden::Allow(std::int64_t token, std::chrono::nanoseconds deadline) {
-  SendOrder(socket_, {token, deadline});
+  SendToSupervisor(socket_, {token, deadline});
 }
 
 void Warden::Signal(int signal) {
-  SendOrder(socket_, {.signal = signal});
+  SendToSupervisor(socket_, {.signal = signal});
 }
 
 void Warden::Stop() {

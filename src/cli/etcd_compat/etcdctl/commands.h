@@ -48,7 +48,7 @@ int GrantPermission(Call& call);
 int RevokePermission(Call& call);
 
 // others.cc
-int HoldLock(Call& call);
+int LockCommand(Call& call);
 int StandForElection(Call& call);
 int MakeMirror(Call& call);
 int JudgePerformance(Call& call);

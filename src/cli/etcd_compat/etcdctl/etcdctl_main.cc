@@ -183,7 +183,7 @@ std::vector<Command> OtherCommands() {
       {"lock",
        "<lockname> [exec-command arg1 arg2 ...]",
        "Hold a lock",
-       HoldLock,
+       LockCommand,
        {{"ttl", Kind::kInt, "10", "seconds after which a holder that is gone loses it"}}},
       {"elect",
        "<election-name> [proposal]",

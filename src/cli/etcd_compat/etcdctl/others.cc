@@ -30,7 +30,7 @@ int Judge(Call& call, int (*judge)(const CheckArguments& arguments)) {
 
 }  // namespace
 
-int HoldLock(Call& call) {
+int LockCommand(Call& call) {
   if (call.arguments.empty()) {
     return Refuse(kExitBadArguments, "lock takes a lock name argument and an optional command to execute");
   }

@@ -16,10 +16,10 @@ constexpr std::uint64_t kReadBackNs = 120 * kNsPerSecond;
 
 // The keys of those in `held` that have the same `field` as one in `wanted`.
 template <class Record>
-void AddTwins(const Rows& held, const Rows& wanted, std::string Record::*field, std::set<RowKey>* twins) {
+void AddTwins(const Rows& existing, const Rows& wanted, std::string Record::*field, std::set<RowKey>* twins) {
   std::set<std::string> taken;
   for (const Record& record : RecordsIn<Record>(wanted)) taken.insert(record.*field);
-  for (const Record& record : RecordsIn<Record>(held)) {
+  for (const Record& record : RecordsIn<Record>(existing)) {
     if (taken.contains(record.*field)) twins->insert(RowKeyOf(record));
   }
 }
@@ -33,14 +33,14 @@ Status Destination::Read() {
   RETURN_IF_ERROR(body.status());
   const std::optional<state::Operations> operations = state::OperationsOf({*std::move(body)});
   if (!operations) return Status::InvalidArgument("its answer is not one of this version of Quorate");
-  held_.clear();
+  existing_.clear();
   for (const state::Operation& operation : *operations) {
 #define QUORATE_HOLD(Record) \
-  if (const auto record = state::Unpack<state::Record>(operation.record)) AddRow(*record, &held_);
+  if (const auto record = state::Unpack<state::Record>(operation.record)) AddRow(*record, &existing_);
     QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_HOLD)
 #undef QUORATE_HOLD
   }
-  for (const state::Service& service : RecordsIn<state::Service>(held_)) {
+  for (const state::Service& service : RecordsIn<state::Service>(existing_)) {
     if (service.id == kMembersService) members_.insert(state::Lower(service.node));
   }
   known_ = true;
@@ -56,10 +56,10 @@ bool Destination::IsOwn(const RowKey& key) const {
   return false;
 }
 
-std::size_t Destination::Claim() {
+std::size_t Destination::ClaimExistingRecords() {
   const std::set kinds{RecordKind::kEntry,   RecordKind::kSession, RecordKind::kNode,
                        RecordKind::kService, RecordKind::kCheck,   RecordKind::kPreparedQuery};
-  for (const auto& [key, record] : held_) {
+  for (const auto& [key, record] : existing_) {
     if (kinds.contains(key.first) && !IsOwn(key)) imported_.insert(key);
   }
   return imported_.size();
@@ -68,11 +68,11 @@ std::size_t Destination::Claim() {
 state::Operations Destination::Differences(const Rows& wanted) const {
   state::Operations operations;
   for (const auto& [key, record] : wanted) {
-    const auto held = held_.find(key);
-    if ((held == held_.end() || held->second.bytes != record.bytes) && !IsOwn(key))
+    const auto existing = existing_.find(key);
+    if ((existing == existing_.end() || existing->second.bytes != record.bytes) && !IsOwn(key))
       operations.push_back({Verb::kImport, record});
   }
-  for (const auto& [key, record] : held_) {
+  for (const auto& [key, record] : existing_) {
     if (!wanted.contains(key) && imported_.contains(key) && !IsOwn(key)) operations.push_back({Verb::kForget, record});
   }
   return operations;
@@ -81,16 +81,16 @@ state::Operations Destination::Differences(const Rows& wanted) const {
 Status Destination::Write(const Rows& wanted, state::Index index) {
   if (!known_) RETURN_IF_ERROR(Read());
   for (const auto& row : wanted) imported_.insert(row.first);
-  AddTwins(held_, wanted, &state::Token::secret, &imported_);
-  AddTwins(held_, wanted, &state::Policy::name, &imported_);
-  AddTwins(held_, wanted, &state::Role::name, &imported_);
+  AddTwins(existing_, wanted, &state::Token::secret, &imported_);
+  AddTwins(existing_, wanted, &state::Policy::name, &imported_);
+  AddTwins(existing_, wanted, &state::Role::name, &imported_);
   state::Operations operations = Differences(wanted);
   operations.push_back(Op(Verb::kLift, state::Mark{"", index}));
   known_ = false;
   RETURN_IF_ERROR(Send(operations));
-  std::erase_if(held_, [this](const auto& row) { return imported_.contains(row.first); });
+  std::erase_if(existing_, [this](const auto& row) { return imported_.contains(row.first); });
   std::erase_if(imported_, [&wanted](const RowKey& key) { return !wanted.contains(key); });
-  held_.insert(wanted.begin(), wanted.end());
+  existing_.insert(wanted.begin(), wanted.end());
   known_ = true;
   return Status::Ok();
 }
@@ -106,10 +106,10 @@ Status Destination::Verify(const Rows& wanted) {
 
 Status Destination::RenewTtls() {
   state::Operations renewals;
-  for (const state::Session& session : RecordsIn<state::Session>(held_)) {
+  for (const state::Session& session : RecordsIn<state::Session>(existing_)) {
     if (session.ttl_ns != 0) renewals.push_back(Op(Verb::kRenew, state::Session{session.id}));
   }
-  for (const state::Check& check : RecordsIn<state::Check>(held_)) {
+  for (const state::Check& check : RecordsIn<state::Check>(existing_)) {
     if (check.definition.ttl_ns != 0) renewals.push_back(Op(Verb::kRenew, state::Check{check.node, check.id}));
   }
   return Send(renewals);

@@ -23,7 +23,7 @@ class Destination {
 
   Status Read();  // what it holds now
   // What clients or an earlier import have put there is the import's to remove. How many records those are.
-  std::size_t Claim();
+  std::size_t ClaimExistingRecords();
   bool IsMember(const std::string& node) const { return members_.contains(coord::consul::Lower(node)); }
 
   // Sends what differs from what it is known to hold.
@@ -38,7 +38,7 @@ class Destination {
   Status Send(const coord::consul::Operations& operations);
 
   Servers& servers_;
-  Rows held_;
+  Rows existing_;
   bool known_ = false;  // held_ is what it holds
   std::set<RowKey> imported_;
   std::set<std::string> members_;

@@ -77,7 +77,7 @@ class ConsulMover {
       return Status::FailedPrecondition(
           "Consul has ACLs: start the members with --consul acl.enabled=true and its acl.default_policy");
     }
-    if (const std::size_t there = destination_.Claim(); there != 0 && !arguments_.replace) {
+    if (const std::size_t there = destination_.ClaimExistingRecords(); there != 0 && !arguments_.replace) {
       return Status::FailedPrecondition("the cluster has " + std::to_string(there) +
                                         " keys, sessions or entries of the catalogue already; --replace gives them up");
     }

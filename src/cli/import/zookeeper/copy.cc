@@ -54,14 +54,14 @@ TreeWriter::TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double
 }
 
 bool TreeWriter::Put(const coord::ImportedZnode& node) {
-  const auto parent = held_.find(coord::ParentOf(node.path));
-  if (node.path != "/" && (parent == held_.end() || parent->second.ephemeral)) return false;
-  const Held wanted{coord::DigestOf(node), node.lifetime == coord::Lifetime::kEphemeral};
-  if (const auto held = held_.find(node.path); held != held_.end()) {
-    if (held->second.digest == wanted.digest) return true;
-    if (wanted.ephemeral && !held->second.ephemeral) Erase(node.path);  // it may have had children
+  const auto parent = written_.find(coord::ParentOf(node.path));
+  if (node.path != "/" && (parent == written_.end() || parent->second.ephemeral)) return false;
+  const WrittenZnode wanted{coord::DigestOf(node), node.lifetime == coord::Lifetime::kEphemeral};
+  if (const auto written = written_.find(node.path); written != written_.end()) {
+    if (written->second.digest == wanted.digest) return true;
+    if (wanted.ephemeral && !written->second.ephemeral) Erase(node.path);  // it may have had children
   }
-  held_[node.path] = wanted;
+  written_[node.path] = wanted;
   v1::ImportZnodesRequest::Znode wire = WireOf(node);
   ReserveInBatch(wire.ByteSizeLong());
   *step_.add_put() = std::move(wire);
@@ -70,16 +70,16 @@ bool TreeWriter::Put(const coord::ImportedZnode& node) {
 
 // A step erases before it puts. Callers go from parents to children, so nothing below `path` waits in it.
 void TreeWriter::Erase(const std::string& path) {
-  if (coord::IsBuiltIn(path) || held_.erase(path) == 0) return;
-  const auto [first, last] = Below(held_, path);
-  held_.erase(first, last);
+  if (coord::IsBuiltIn(path) || written_.erase(path) == 0) return;
+  const auto [first, last] = Below(written_, path);
+  written_.erase(first, last);
   ReserveInBatch(path.size());
   step_.add_erase(path);
 }
 
 std::vector<std::string> TreeWriter::ChildrenOf(std::string_view path) const {
   std::vector<std::string> children;
-  for (auto [at, last] = Below(held_, path); at != last; ++at) {
+  for (auto [at, last] = Below(written_, path); at != last; ++at) {
     if (coord::ParentOf(at->first) == path) children.push_back(at->first);
   }
   return children;
@@ -108,7 +108,7 @@ Status TreeWriter::Flush() {
 Status TreeWriter::Check() {
   RETURN_IF_ERROR(Flush());
   std::uint64_t digest = 0;
-  for (const auto& [path, held] : held_) digest += held.digest;
+  for (const auto& [path, written] : written_) digest += written.digest;
   v1::ImportZnodesResponse answer;
   status_ = Send({}, &answer);
   if (status_.ok() && answer.digest() != digest) {
@@ -120,7 +120,7 @@ Status TreeWriter::Check() {
 Status TreeWriter::Finish(const Image& image, Revision zxid) {
   RETURN_IF_ERROR(Flush());
   std::vector<std::string> gone;
-  for (const auto& [path, held] : held_) {
+  for (const auto& [path, written] : written_) {
     if (!image.znodes().contains(path)) gone.push_back(path);
   }
   for (const std::string& path : gone) Erase(path);

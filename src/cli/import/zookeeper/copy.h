@@ -34,11 +34,11 @@ class TreeWriter {
   Status Finish(const Image& image, Revision zxid);
 
   const Status& status() const { return status_; }
-  std::uint64_t size() const { return held_.size(); }
+  std::uint64_t size() const { return written_.size(); }
   std::uint64_t changes() const { return changes_; }
 
  private:
-  struct Held {
+  struct WrittenZnode {
     std::uint64_t digest = 0;
     bool ephemeral = false;
   };
@@ -50,7 +50,7 @@ class TreeWriter {
 
   client::EtcdClient& cluster_;
   const std::chrono::duration<double> patience_;
-  std::map<std::string, Held, std::less<>> held_;  // once step_ is executed
+  std::map<std::string, WrittenZnode, std::less<>> written_;  // once step_ is executed
   v1::ImportZnodesRequest step_;
   std::size_t step_bytes_ = 0;
   std::uint64_t changes_ = 0;

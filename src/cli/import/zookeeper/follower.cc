@@ -103,7 +103,7 @@ Status Follower::TakeChildren(const std::string& path) {
   if (listed->code != Code::kOk) return Status::Ok();
   JuteReader in(listed->body);
   for (const std::string_view name : in.Texts()) Note(coord::ChildOf(path, name), true);
-  for (const std::string& held : writer_.ChildrenOf(path)) Note(held, false);  // it may have gone unseen
+  for (const std::string& child : writer_.ChildrenOf(path)) Note(child, false);  // it may have gone unseen
   return in.ok() ? Status::Ok() : client_->Garbled();
 }
 

@@ -52,7 +52,7 @@ std::optional<LogRecord> TakeRecord(std::string_view* rest) {
 }
 
 // Tells damage in the middle from the end, behind which are zeros or a part of one record.
-bool HoldsRecord(std::string_view rest) {
+bool ContainsIntactRecord(std::string_view rest) {
   for (std::size_t at = rest.find(kEndOfRecord); at != std::string_view::npos; at = rest.find(kEndOfRecord, at + 1)) {
     std::string_view behind = rest.substr(at + 1);
     if (const auto record = TakeRecord(&behind); record && record->intact()) return true;
@@ -101,7 +101,7 @@ Status ReadLogFile(const std::filesystem::path& file, const std::function<Status
   for (std::string_view rest = BehindHeader(*bytes);;) {
     const std::size_t offset = bytes->size() - rest.size();
     const std::optional<LogRecord> record = TakeRecord(&rest);
-    if (!record && !HoldsRecord(rest)) return Status::Ok();
+    if (!record && !ContainsIntactRecord(rest)) return Status::Ok();
     JuteReader in(record && record->intact() ? record->bytes : "");
     const std::int64_t session = in.Long();
     in.Int();  // the client's xid

@@ -25,10 +25,10 @@ bool SocketBatch::Gains(std::size_t) {
   return false;
 }
 
-void SocketBatch::Run(Way way, std::span<Transfer> transfers) {
+void SocketBatch::Run(Way direction, std::span<Transfer> transfers) {
   for (Transfer& transfer : transfers) {
     do {
-      transfer.done = way == Way::kSend ? ::send(transfer.fd, transfer.data, transfer.size, MSG_NOSIGNAL | MSG_DONTWAIT)
+      transfer.done = direction == Way::kSend ? ::send(transfer.fd, transfer.data, transfer.size, MSG_NOSIGNAL | MSG_DONTWAIT)
                                         : ::recv(transfer.fd, transfer.data, transfer.size, MSG_DONTWAIT);
     } while (transfer.done < 0 && errno == EINTR);
     if (transfer.done < 0) transfer.done = -errno;

@@ -19,7 +19,7 @@ struct Expression {
   bool negated = false;
   std::vector<Expression> parts = {};  // of the last two
   Texts selector = {};
-  bool holds_unshown = false;  // a field that is left out is empty, zero or false; a map's missing key equals nothing
+  bool result_if_absent = false;  // a field that is left out is empty, zero or false; a map's missing key equals nothing
   std::string value = {};
   std::optional<Pattern> pattern = {};
 };
@@ -153,7 +153,7 @@ class FilterParser {
     }
     if (!text && !many && !Coerce(at.kind(), &one->value))
       return in_.Fail("Failed to coerce value " + json::Quoted(one->value) + of);
-    one->holds_unshown = one->is == Is::kEmpty || (one->is == Is::kEqual && of_field && Compares(*one, at));
+    one->result_if_absent = one->is == Is::kEmpty || (one->is == Is::kEqual && of_field && Compares(*one, at));
     if (one->is != Is::kMatch) return;
     pattern_bytes_ += one->value.size() + 1;
     if (pattern_bytes_ > kEagerPatternBytesMax) return;
@@ -174,34 +174,34 @@ class FilterParser {
 };
 
 // Of a list on the way, any item will do.
-bool HoldsBelow(const Expression& one, Value at, std::size_t depth, Output& out) {
+bool EvaluateAtPath(const Expression& one, Value at, std::size_t depth, Output& out) {
   if (depth == one.selector.size()) {
     if (one.is == Is::kMatch && !out.Spend(one.pattern->CostOf(at.raw()))) return false;
     return Compares(one, at) != one.negated;
   }
   if (at.kind() == json::Kind::kArray)
-    return std::ranges::any_of(at.Items(), [&](Value item) { return HoldsBelow(one, item, depth, out); });
-  if (const std::optional<Value> inner = at.Member(one.selector[depth])) return HoldsBelow(one, *inner, depth + 1, out);
-  return one.holds_unshown != one.negated;
+    return std::ranges::any_of(at.Items(), [&](Value item) { return EvaluateAtPath(one, item, depth, out); });
+  if (const std::optional<Value> inner = at.Member(one.selector[depth])) return EvaluateAtPath(one, *inner, depth + 1, out);
+  return one.result_if_absent != one.negated;
 }
 
-bool HoldsForAnyCheck(const Expression& one, const Instance& instance, Output& out) {
+bool EvaluateForAnyCheck(const Expression& one, const Instance& instance, Output& out) {
   return instance.AnyCheck([&](const Check* check) {
     Output shown;
     Show(shown, *check, instance.service);
     const std::string json = shown.Take();
-    return !out.Spend(json.size()) || HoldsBelow(one, Input(json).root(), 1, out);
+    return !out.Spend(json.size()) || EvaluateAtPath(one, Input(json).root(), 1, out);
   });
 }
 
-bool HoldsFor(const Expression& one, Value item, const Instance* with_checks, Output& out) {
+bool EvaluateExpression(const Expression& one, Value item, const Instance* with_checks, Output& out) {
   if (one.is < Is::kAll) {
     if (!out.Spend(item.raw().size())) return false;
     const bool of_check = with_checks != nullptr && one.selector.size() > 1 && one.selector[0] == "Checks";
-    return of_check ? HoldsForAnyCheck(one, *with_checks, out) : HoldsBelow(one, item, 0, out);
+    return of_check ? EvaluateForAnyCheck(one, *with_checks, out) : EvaluateAtPath(one, item, 0, out);
   }
-  const auto holds = [&](const Expression& part) { return HoldsFor(part, item, with_checks, out); };
-  return (one.is == Is::kAll ? std::ranges::all_of(one.parts, holds) : std::ranges::any_of(one.parts, holds)) !=
+  const auto evaluate = [&](const Expression& part) { return EvaluateExpression(part, item, with_checks, out); };
+  return (one.is == Is::kAll ? std::ranges::all_of(one.parts, evaluate) : std::ranges::any_of(one.parts, evaluate)) !=
          one.negated;
 }
 
@@ -233,11 +233,11 @@ bool Filter::Passes(const Instance& instance, Output& out) const {
     sample.checks.push_back(check);
     return true;
   });
-  return Holds(Shown(sample, [](Output& shown, const Instance& one) { Show(shown, one); }), &instance, out);
+  return Evaluate(Shown(sample, [](Output& shown, const Instance& one) { Show(shown, one); }), &instance, out);
 }
 
-bool Filter::Holds(std::string_view json, const Instance* with_checks, Output& out) const {
-  return HoldsFor(*root_, Input(json).root(), with_checks, out);
+bool Filter::Evaluate(std::string_view json, const Instance* with_checks, Output& out) const {
+  return EvaluateExpression(*root_, Input(json).root(), with_checks, out);
 }
 
 }  // namespace quorate::frontend::consul

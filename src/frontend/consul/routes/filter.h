@@ -33,7 +33,7 @@ class Filter {
   Status Prepare(Output& out) const;
   template <class Item, class Shower>
   bool Passes(const Item& item, Shower show, Output& out) const {
-    return root_ == nullptr || (!out.full() && Holds(Shown(item, show), nullptr, out));
+    return root_ == nullptr || (!out.full() && Evaluate(Shown(item, show), nullptr, out));
   }
   // For an instance that is shown with its checks. It looks at one check at a time, because together they can be far
   // larger than the state: each repeats the tags of the service.
@@ -47,7 +47,7 @@ class Filter {
     return out.Take();
   }
   static Result<Filter> Parse(std::string_view text, std::string_view specimen);
-  bool Holds(std::string_view json, const Instance* with_checks, Output& out) const;
+  bool Evaluate(std::string_view json, const Instance* with_checks, Output& out) const;
 
   enum class Patterns : std::uint8_t { kNone, kCompiled, kDeferred };
   std::shared_ptr<Expression> root_;

@@ -63,19 +63,19 @@ void AcquireCall::OnNews(const coord::TicketState& state, Revision revision) {
   // News that was long on its way may be of a grant whose TTL is nearly over: the next renewal tells.
   if (!granted || beats_ < renewed_at_beat_ + kBeatsUntilDoubt) Tell(revision);
   if (!open()) return;
-  EndWithoutLeader(!told_held_ || beat_ns_ == 0);
+  EndWithoutLeader(!grant_sent_ || beat_ns_ == 0);
   Await(OwnContext(), NameOfTicket(state.ticket), /*or_grant=*/!granted);
 }
 
 void AcquireCall::Tell(Revision revision, bool in_doubt) {
-  told_held_ = ticket_->token != 0;
-  if (!holds_ && !told_held_) return;
+  grant_sent_ = ticket_->token != 0;
+  if (!streams_while_held_ && !grant_sent_) return;
   v1::TicketResponse wire;
   ToWire(*ticket_, wire.mutable_ticket());
   if (in_doubt) wire.mutable_ticket()->set_state(v1::Ticket::IN_DOUBT);
   FillHeader(wiring().backend, revision, wire.mutable_header());
   call().Send(wire.SerializeAsString());
-  if (holds_) return;
+  if (streams_while_held_) return;
   ticket_.reset();
   Finish({});
 }
@@ -90,12 +90,12 @@ void AcquireCall::Beat() {
   if (!ticket_) return;
   const coord::TicketName name = NameOfTicket(*ticket_);
   const bool unread = call().queued_bytes() > net::kCallQueueCapBytes;
-  if (told_held_ && (silent >= kBeatsUntilLost || unread)) {
+  if (grant_sent_ && (silent >= kBeatsUntilLost || unread)) {
     ticket_.reset();  // not released: a client that does not hear this counts on the whole TTL
     return Finish(
         coord::errors::TicketEnded(name.lock, unread ? "its stream is not read" : "it could not be renewed in time"));
   }
-  if (told_held_ && silent == kBeatsUntilDoubt) Tell(wiring().backend.cluster().revision, /*in_doubt=*/true);
+  if (grant_sent_ && silent == kBeatsUntilDoubt) Tell(wiring().backend.cluster().revision, /*in_doubt=*/true);
   wiring().backend.Propose(
       OwnContext(), {{}, coord::RenewLock{name}},
       Bind([this, beat = beats_](const Result<coord::CommandOutcome>& outcome) { OnRenewed(beat, outcome); }));
@@ -113,7 +113,7 @@ void AcquireCall::OnRenewed(std::uint64_t beat, const Result<coord::CommandOutco
 
 void AcquireCall::OnOver() {
   if (timer_ != 0) wiring().executor.Cancel(std::exchange(timer_, 0));
-  if (!ticket_ || (!holds_ && ticket_->call != 0)) return;  // a numbered one keeps its place for who asks again
+  if (!ticket_ || (!streams_while_held_ && ticket_->call != 0)) return;  // a numbered one keeps its place for who asks again
   wiring().executor.Post(Bind([this] { Withdraw(NameOfTicket(*ticket_), kWithdrawalsMax); }));
 }
 

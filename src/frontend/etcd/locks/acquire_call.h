@@ -23,7 +23,7 @@ class AcquireCall final : public TicketCall {
   enum class Lasts : std::uint8_t { kUntilGranted, kWhileHeld };
   AcquireCall(std::weak_ptr<const LocksService::Parts> parts, net::ServerCall& call, std::shared_ptr<CallAuth> who,
               Lasts lasts)
-      : TicketCall(std::move(parts), call, std::move(who)), holds_(lasts == Lasts::kWhileHeld) {}
+      : TicketCall(std::move(parts), call, std::move(who)), streams_while_held_(lasts == Lasts::kWhileHeld) {}
 
  private:
   void Begin(std::string_view message) override;
@@ -36,9 +36,9 @@ class AcquireCall final : public TicketCall {
   void OnRenewed(std::uint64_t beat, const Result<coord::CommandOutcome>& outcome);
   void Withdraw(const coord::TicketName& name, int attempts);
 
-  const bool holds_;
+  const bool streams_while_held_;
   std::optional<coord::TicketInfo> ticket_;  // while it is this call's to look after
-  bool told_held_ = false;
+  bool grant_sent_ = false;
   std::uint64_t beat_ns_ = 0;  // 0: the client keeps its session alive
   env::TimerId timer_ = 0;
   std::uint64_t beats_ = 0;

@@ -30,7 +30,7 @@ void AskNode(coord::Backend& node, const char* method, std::string asked, std::u
   });
 }
 
-void AskAcross(const char* method, const Wiring& wiring, std::string_view message, const Reply& reply) {
+void ForwardCrossSpaceCall(const char* method, const Wiring& wiring, std::string_view message, const Reply& reply) {
   const Options& options = wiring.options;
   if (message.size() > options.max_request_bytes) return reply.Fail(RequestTooLarge());
   coord::Envelope shown;
@@ -47,13 +47,13 @@ void AskAcross(const char* method, const Wiring& wiring, std::string_view messag
   AskNode(options.node == nullptr ? wiring.backend : *options.node, method, std::move(out).Take(), 0, reply);
 }
 
-void RunAcross(Services& services, std::string_view message, const Reply& reply) {
-  AskAcross("Transactions/Run", services.wiring, message, reply);
+void RunCrossSpace(Services& services, std::string_view message, const Reply& reply) {
+  ForwardCrossSpaceCall("Transactions/Run", services.wiring, message, reply);
 }
 
 }  // namespace
 
-AcrossCall ReadAcrossCall(std::string_view node_call) {
+CrossSpaceCall DecodeCrossSpaceCall(std::string_view node_call) {
   Reader in(node_call);
   return {in.GetId<GroupId>(), in.GetBool(), in.GetBytes(), in.GetBytes(), in.Get64()};
 }
@@ -66,7 +66,7 @@ std::string EncodeCapacityRequest(std::uint64_t bytes) {
 }
 
 std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&) {
-  return std::make_unique<UnaryHandler>(services, RunAcross, call, services.gate.Identify(call));
+  return std::make_unique<UnaryHandler>(services, RunCrossSpace, call, services.gate.Identify(call));
 }
 
 // Parts join a record only at the word of one who may decide it, or a stranger's could take the place of the program's.
@@ -76,7 +76,7 @@ void PrepareSpaces(Services& services, std::string_view message, const Reply& re
   coord::TxnRequest may_decide;
   may_decide.success.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
   auto prepare = [&services, kept = std::string(message), reply](const coord::PartReply&, Revision) {
-    AskAcross("Transactions/Prepare", services.wiring, kept, reply);
+    ForwardCrossSpaceCall("Transactions/Prepare", services.wiring, kept, reply);
   };
   coord::Backend& backend = services.wiring.backend;
   WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
@@ -86,12 +86,12 @@ void PrepareSpaces(Services& services, std::string_view message, const Reply& re
 }
 
 void FinishSpaces(Services& services, std::string_view message, const Reply& reply) {
-  AskAcross("Transactions/Finish", services.wiring, message, reply);
+  ForwardCrossSpaceCall("Transactions/Finish", services.wiring, message, reply);
 }
 
-void ListHeldParts(Services& services, std::string_view message, const Reply& reply) {
+void ListIntentLocks(Services& services, std::string_view message, const Reply& reply) {
   reply.WhenRoom(net::AnswerSize::kLarge, [&services, kept = std::string(message), reply] {
-    AskAcross("Transactions/ListHeld", services.wiring, kept, reply);
+    ForwardCrossSpaceCall("Transactions/ListHeld", services.wiring, kept, reply);
   });
 }
 

@@ -13,14 +13,14 @@
 
 namespace quorate::frontend::etcd {
 
-struct AcrossCall {
+struct CrossSpaceCall {
   GroupId own;                   // the space in which it was made, and for which its token holds
   bool bound = false;            // it may reach no other
   std::string_view certificate;  // its common name, where that names users
   std::string_view message;
   std::uint64_t reserved = 0;  // of its connection, for the answer
 };
-AcrossCall ReadAcrossCall(std::string_view node_call);
+CrossSpaceCall DecodeCrossSpaceCall(std::string_view node_call);
 // In the place of an answer that would be large. It is asked again when its client has taken enough of former ones.
 std::string EncodeCapacityRequest(std::uint64_t bytes);
 
@@ -28,6 +28,6 @@ std::string EncodeCapacityRequest(std::uint64_t bytes);
 std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&);
 void PrepareSpaces(Services& services, std::string_view message, const Reply& reply);
 void FinishSpaces(Services& services, std::string_view message, const Reply& reply);
-void ListHeldParts(Services& services, std::string_view message, const Reply& reply);
+void ListIntentLocks(Services& services, std::string_view message, const Reply& reply);
 
 }  // namespace quorate::frontend::etcd

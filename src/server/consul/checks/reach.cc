@@ -19,7 +19,7 @@ const std::vector<net::IpNetwork>& NetworksOfThisLink() {
 }
 
 const net::IpNetwork* HolderOf(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address) {
-  const auto found = std::ranges::find_if(networks, [&](const auto& network) { return network.Holds(address); });
+  const auto found = std::ranges::find_if(networks, [&](const auto& network) { return network.Contains(address); });
   return found == networks.end() ? nullptr : &*found;
 }
 
@@ -29,7 +29,7 @@ Status MayCall(const std::vector<net::IpNetwork>& networks, const net::IpAddress
   const net::IpNetwork* guarded = HolderOf(NetworksOfThisHost(), address);
   if (guarded == nullptr) guarded = HolderOf(NetworksOfThisLink(), address);
   for (const net::IpNetwork& network : networks) {
-    if (network.Holds(address) && (guarded == nullptr || guarded->Holds(network))) return Status::Ok();
+    if (network.Contains(address) && (guarded == nullptr || guarded->Contains(network))) return Status::Ok();
   }
   std::string why = address.ToString() + " is not in --check-networks";
   if (guarded != nullptr) why += ", where loopback and link-local addresses must be named themselves";

@@ -48,7 +48,7 @@ struct Resolver::Shared {
   void Answer(const std::weak_ptr<Done>& done, const Result<Addresses>& addresses) const {
     if (executor == nullptr) return;
     executor->Post([done, addresses] {
-      if (const auto held = done.lock()) (*held)(addresses);
+      if (const auto callback = done.lock()) (*callback)(addresses);
     });
   }
 
@@ -68,22 +68,22 @@ Resolver::~Resolver() {
 }
 
 std::shared_ptr<Resolver::Done> Resolver::Resolve(const std::string& host, Done done) {
-  auto held = std::make_shared<Done>(std::move(done));
+  auto callback = std::make_shared<Done>(std::move(done));
   const std::lock_guard lock(shared_->mutex);
   if (const auto address = net::IpAddress::Parse(host)) {
-    shared_->Answer(held, Addresses{*address});
-    return held;
+    shared_->Answer(callback, Addresses{*address});
+    return callback;
   }
   try {
     if (shared_->threads < Shared::kThreadsMax) {
       std::thread(&Shared::Work, shared_).detach();
       ++shared_->threads;
     }
-    shared_->questions.push_back({host, held});
+    shared_->questions.push_back({host, callback});
   } catch (const std::system_error& error) {
-    shared_->Answer(held, Status::ResourceExhausted(std::string("no thread to resolve the name: ") + error.what()));
+    shared_->Answer(callback, Status::ResourceExhausted(std::string("no thread to resolve the name: ") + error.what()));
   }
-  return held;
+  return callback;
 }
 
 }  // namespace quorate::server::consul

@@ -39,7 +39,7 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
   using Udp = boost::asio::ip::udp;
   static constexpr std::size_t kBatch = 32;
   static constexpr int kSocketBytes = 1 << 20;
-  static constexpr int kRepliesHeldMax = 1000;
+  static constexpr int kPendingRepliesMax = 1000;
   static constexpr std::uint64_t kBatchNsMax = 50'000'000;
 
   struct Slot {
@@ -91,7 +91,7 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
       if (responder_ != nullptr) responder_->AnswerDatagram(question, from, now_ns, &slot.answer);
       slot.bytes = {slot.answer.data(), slot.answer.size()};
       ForgetInterface(messages_[i].msg_hdr);
-      if (ask_ && held_.use_count() <= kRepliesHeldMax) ask_(question, from, ReplyTo(slot, messages_[i].msg_hdr));
+      if (ask_ && pending_reply_token_.use_count() <= kPendingRepliesMax) ask_(question, from, ReplyTo(slot, messages_[i].msg_hdr));
       if (!slot.answer.empty()) messages_[answered++] = messages_[i];
       if (net::Reactor::CoarseNowNs() - now_ns > kBatchNsMax) break;
     }
@@ -99,7 +99,7 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   Reply ReplyTo(Slot slot, msghdr message) {
-    return [weak = weak_from_this(), held = held_, slot = std::move(slot), message](std::string_view answer) mutable {
+    return [weak = weak_from_this(), token = pending_reply_token_, slot = std::move(slot), message](std::string_view answer) mutable {
       const auto self = weak.lock();
       if (self == nullptr || answer.empty()) return;
       slot.answer = answer;
@@ -127,7 +127,7 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
 
   frontend::dns::Responder* const responder_;  // or
   const Ask ask_;
-  const std::shared_ptr<const bool> held_ = std::make_shared<const bool>(true);
+  const std::shared_ptr<const bool> pending_reply_token_ = std::make_shared<const bool>(true);
   Udp::socket socket_;
   std::array<Slot, kBatch> slots_{};
   std::array<mmsghdr, kBatch> messages_{};

@@ -174,9 +174,9 @@ void Tenants::CheckNothingIsLeft() {
       space.monitor->Report("placement",
                             Numbered("node ", member->id().value) + (placed ? " lacks its copy" : " keeps some of it"));
     }
-    for (const auto& [name, held] : member->spaces().spaces().accounts()) {
-      if (held != 0)
-        cluster_.monitor().Report("accounts", Numbered("nobody waits, and a node counts ", held) + " " + name);
+    for (const auto& [name, amount] : member->spaces().spaces().accounts()) {
+      if (amount != 0)
+        cluster_.monitor().Report("accounts", Numbered("nobody waits, and a node counts ", amount) + " " + name);
     }
   }
 }

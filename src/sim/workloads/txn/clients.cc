@@ -60,7 +60,7 @@ class Clients::Running {
     appenders_.Judge(witness_);
     if (!DecideWhileAnotherWaits() || !nothing_left()) return false;
     for (const bool classic : {false, true}) {
-      if (!StopAnAsker(classic) || !nothing_left()) return false;
+      if (!CheckPausedCoordinator(classic) || !nothing_left()) return false;
     }
     witness_.Judge();
     for (Member* member : Nodes())
@@ -111,12 +111,12 @@ class Clients::Running {
   }
 
   // The rarer a kind of step is, the likelier it is struck.
-  void OnStep(Move::Verb verb, Member& asker, Member& at) {
-    if (to_stop_ == &asker && verb == Move::Verb::kPrepare)
+  void OnStep(Move::Verb verb, Member& coordinator, Member& at) {
+    if (to_stop_ == &coordinator && verb == Move::Verb::kPrepare)
       std::exchange(to_stop_, nullptr)->Pause(now() + kStoppedForNs);
     if (random_.Below(std::min<std::uint64_t>(++steps_[verb] / 4 + 1, 40)) != 0 || now() < kill_from_ns_) return;
     kill_from_ns_ = now() + random_.Below(8 * kSecond);
-    Member& victim = random_.Chance(600) ? asker : at;
+    Member& victim = random_.Chance(600) ? coordinator : at;
     if (!victim.running()) return;
     if (random_.Chance(300)) return victim.Pause(now() + random_.Below(4 * kSecond));
     cluster_.scheduler().Pause(victim.process(), kNever);  // it may be on the stack
@@ -152,18 +152,18 @@ class Clients::Running {
     return parts;
   }
 
-  bool StopAnAsker(bool classic) {
-    Member& asker =
+  bool CheckPausedCoordinator(bool classic) {
+    Member& coordinator =
         *std::ranges::max(Nodes(), {}, [this](const Member* member) { return WritesBeside(*member).size(); });
-    const txn::Transaction transaction{.id = {}, .parts = WritesBeside(asker), .classic = classic};
+    const txn::Transaction transaction{.id = {}, .parts = WritesBeside(coordinator), .classic = classic};
     if (transaction.parts.size() < 2) return true;
-    to_stop_ = &asker;
-    asker.executor().Post(
-        [&asker, transaction] { asker.spaces().transactions().Run(transaction, [](const auto&) {}); });
+    to_stop_ = &coordinator;
+    coordinator.executor().Post(
+        [&coordinator, transaction] { coordinator.spaces().transactions().Run(transaction, [](const auto&) {}); });
     if (!Await("liveness", [this] { return to_stop_ == nullptr ? "" : "a healed fleet prepares nothing"; }) ||
         !Pass(kStoppedForNs - kSecond))
       return false;
-    if ((witness_.held() != 0) != classic) {
+    if ((witness_.prepared_parts() != 0) != classic) {
       cluster_.monitor().Report("blocking",
                                 classic ? "the classic way has ended without its coordinator" : witness_.Leftover());
     }

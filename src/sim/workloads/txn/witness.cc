@@ -28,13 +28,13 @@ void Witness::OnExecuted(GroupId group, ReplicaId replica, const consensus::Entr
   }
   const Intents& intents = machine.participant().intents();
   for (const auto& [attempt, known] : space.attempts) {
-    const Stage now = intents.StandingOf(attempt).stage;
+    const Stage now = intents.StateOf(attempt).stage;
     if (known.stage == Stage::kPrepared && now != Stage::kPrepared) OnReleased(group, known, now);
   }
   std::erase_if(space.attempts, [&intents](const auto& one) { return intents.Find(one.first) == nullptr; });
   for (const auto& [attempt, intent] : intents.all()) {
     Known& known = space.attempts[attempt];
-    if (known.stage != intent.standing.stage) known = {intent.terms, intent.standing.stage, cluster_.scheduler().now()};
+    if (known.stage != intent.state.stage) known = {intent.spec, intent.state.stage, cluster_.scheduler().now()};
   }
   if (outcome.status.ok())
     TellSteps(coord::DecodeCommand(entry.payload)->body, cluster_.member(ReplicaId(coord::NodeTagOf(replica).value)));
@@ -44,14 +44,14 @@ void Witness::TellSteps(const coord::CommandBody& body, Member& at) const {
   std::vector<Step> steps;
   if (const auto* settle = std::get_if<coord::SettleParts>(&body)) steps = *Decode<std::vector<Step>>(settle->steps);
   if (const auto* part = std::get_if<coord::PreparePart>(&body))
-    steps.push_back({Decode<Terms>(part->terms)->attempt, {Move::Verb::kPrepare}});
+    steps.push_back({Decode<AttemptSpec>(part->spec)->attempt, {Move::Verb::kPrepare}});
   for (const Step& step : steps)
     on_step(step.move.verb, step.attempt.node ? cluster_.member(step.attempt.node) : at, at);
 }
 
 void Witness::OnReleased(GroupId group, const Known& part, Stage end) {
-  const Terms& terms = part.terms;
-  if (terms.way != Way::kRecord) ends_.try_emplace(terms.attempt, Ends{terms}).first->second.stages[group] = end;
+  const AttemptSpec& terms = part.terms;
+  if (terms.mode != CommitMode::kRecord) ends_.try_emplace(terms.attempt, Ends{terms}).first->second.stages[group] = end;
   Recorder* recorder = cluster_.scheduler().recorder();
   if (recorder == nullptr) return;
   const auto& all = cluster_.monitor().spaces().all();
@@ -62,11 +62,11 @@ void Witness::OnReleased(GroupId group, const Known& part, Stage end) {
     if (all.contains(other)) words << " (" << ProtocolName(all.at(other).row.protocol) << ')';
   }
   words << '\n'
-        << (terms.way == Way::kRecord ? "ended as its record says"
+        << (terms.mode == CommitMode::kRecord ? "ended as its record says"
             : IsCommitted(end)        ? "committed"
                                       : "aborted");
-  const char* way = terms.way == Way::kRecord ? "with databases" : terms.way == Way::kClassic ? "classic" : "one round";
-  recorder->OnHeld(part.since_ns, cluster_.scheduler().now(), terms.attempt.node, NameOf(group), way, words.str());
+  const char* protocol = terms.mode == CommitMode::kRecord ? "with databases" : terms.mode == CommitMode::kClassic ? "classic" : "one round";
+  recorder->OnHeld(part.since_ns, cluster_.scheduler().now(), terms.attempt.node, NameOf(group), protocol, words.str());
 }
 
 std::string Witness::NameOf(GroupId group) const {
@@ -79,7 +79,7 @@ bool Witness::WasForced(GroupId group) const {
          cluster_.monitor().spaces().all().at(group).row.phase == coord::Space::Phase::kForced;
 }
 
-std::size_t Witness::held() const {
+std::size_t Witness::prepared_parts() const {
   std::size_t parts = 0;
   for (const auto& [group, space] : spaces_) {
     for (const auto& [attempt, known] : space.attempts)

@@ -22,16 +22,16 @@ class Witness {
   explicit Witness(Cluster& cluster);
 
   // A step has become durable; `at` is the first node to know. Called from that one's task.
-  std::function<void(Move::Verb, Member& asker, Member& at)> on_step;
+  std::function<void(Move::Verb, Member& coordinator, Member& at)> on_step;
 
-  std::size_t held() const;      // parts, in spaces that are there
+  std::size_t prepared_parts() const;      // parts, in spaces that are there
   std::string Leftover() const;  // of attempts, in words; empty: all are forgotten
   bool WasForced(GroupId group) const;
   void Judge();
 
  private:
   struct Known {
-    Terms terms;
+    AttemptSpec terms;
     Stage stage = Stage::kUnheard;
     std::uint64_t since_ns = 0;
   };
@@ -40,7 +40,7 @@ class Witness {
     std::map<LogIndex, std::uint32_t> answers;
   };
   struct Ends {
-    Terms terms;
+    AttemptSpec terms;
     std::map<GroupId, Stage> stages = {};
   };
   void OnExecuted(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,

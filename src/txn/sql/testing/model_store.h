@@ -19,12 +19,12 @@ class ModelStore {
  public:
   std::uint64_t cluster = 7;
 
-  StoreAnswer Run(const StoreTransaction& transaction, bool program_holds = true) {
+  StoreAnswer Run(const StoreTransaction& transaction, bool compares_hold = true) {
     StoreAnswer answer;
     answer.cluster = cluster;
     const bool guarded = std::all_of(transaction.guards.begin(), transaction.guards.end(),
                                      [this](const Guard& guard) { return Holds(guard); });
-    if (guarded && (!transaction.with_program || program_holds)) {
+    if (guarded && (!transaction.with_program || compares_hold)) {
       answer.ran = StoreAnswer::Ran::kWrites;
       Apply(transaction.writes);
       if (transaction.with_program) Apply({{kProgramsKey, "changed"}});
@@ -82,8 +82,8 @@ class ModelStore {
 };
 
 template <class Call>
-Call Run(ModelStore* store, Call call, bool program_holds = true) {
-  while (call.On(store->Run(call.next(), program_holds))) {
+Call Run(ModelStore* store, Call call, bool compares_hold = true) {
+  while (call.On(store->Run(call.next(), compares_hold))) {
   }
   return call;
 }
