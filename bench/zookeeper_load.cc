@@ -80,9 +80,9 @@ struct Client {
     address.sin_port = htons(std::stoi(host.substr(host.find(':') + 1)));
     Must(connect(socket, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0, "cannot connect");
     const int on = 1;
-    const timeval patience{kTimeoutMs / 1000, 0};
+    const timeval timeout{kTimeoutMs / 1000, 0};
     setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     const std::string none(8, '\0');
     output = Sized(Int(0) + none + Int(kTimeoutMs) + none + Sized(none + none));
     Flush();

@@ -82,7 +82,7 @@ void AddImport(CLI::App& parent, Action* action) {
   command->add_option("--to,--endpoints", all->to.endpoints, "etcd ports of the cluster that takes it: host:port,...")
       ->envname("QUORATE_ENDPOINTS")
       ->capture_default_str();
-  command->add_option("--patience", all->patience_seconds, "how long that cluster may be away")
+  command->add_option("--patience", all->unavailable_timeout_seconds, "how long that cluster may be away")
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
   AddAnswerOptions(*command, &all->to);

@@ -174,9 +174,9 @@ class GroupMachine final : public Machine {
   LockReader locks_;
   ZnodeFeed znodes_;
   consul::Feed consul_;
-  ZnodeChores znode_chores_;
+  ZnodePeriodicTasks znode_chores_;
   Expiry expiry_;
-  LockChores lock_chores_;
+  LockPeriodicTasks lock_chores_;
   std::optional<Prepared> prepared_;
   Status halted_;
   bool overtaken_ = false;            // the engine has another state than state_

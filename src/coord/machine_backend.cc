@@ -283,7 +283,7 @@ Result<AnswerBody> MachineBackend::Look(const Identity&, const MembersQuery&) {
 }
 
 Result<AnswerBody> MachineBackend::Look(const Identity&, const StatusQuery&) {
-  return AnswerBody(StatusInfo{machine().size_bytes(), machine().alarms(), troubles()});
+  return AnswerBody(StatusInfo{machine().size_bytes(), machine().alarms(), problems()});
 }
 
 Result<AnswerBody> MachineBackend::Look(const Identity&, const AuthQuery&) {

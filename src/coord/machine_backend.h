@@ -38,7 +38,7 @@ class MachineBackend : public Backend {
 
   virtual Machine& machine() = 0;
   virtual std::vector<MemberInfo> members() const = 0;  // also before there is a table
-  virtual std::vector<std::string> troubles() const { return {}; }
+  virtual std::vector<std::string> problems() const { return {}; }
 
  protected:
   using Done = std::function<void(Result<CommandOutcome>)>;

@@ -90,7 +90,7 @@ using Names = std::vector<std::string>;
 struct StatusInfo {
   std::uint64_t size_bytes = 0;  // of the keyspace, retained history included
   std::vector<Alarm> alarms;
-  std::vector<std::string> troubles;             // what else is wrong, in words
+  std::vector<std::string> problems;             // what else is wrong, in words
   std::optional<std::int64_t> quota_bytes = {};  // of a space, which has its own
 };
 struct PasswordInfo {

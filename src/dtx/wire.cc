@@ -17,7 +17,7 @@ Compare ToCompare(const txn::Guard& guard) {
   compare.set_key(guard.key);
   switch (guard.is) {
     case txn::Guard::Is::kAbsent:
-    case txn::Guard::Is::kPresent:
+    case txn::Guard::Is::kExists:
       compare.set_target(Compare::VERSION);
       compare.set_result(guard.is == txn::Guard::Is::kAbsent ? Compare::EQUAL : Compare::GREATER);
       compare.set_version(0);

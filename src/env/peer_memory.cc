@@ -13,7 +13,7 @@ void PutKnownPeers(const KnownPeers& peers, Writer* w) {
     w->PutBool(known.found.has_value());
     w->PutVarint(known.found.value_or(0));
     w->PutVarint(known.position);
-    w->PutBool(known.set_back);
+    w->PutBool(known.rolled_back);
     w->Put64(known.start);
   }
 }
@@ -27,31 +27,31 @@ std::optional<KnownPeers> GetKnownPeers(Reader* r) {
     const std::uint64_t found = r->GetVarint();
     if (says) known.found = found;
     known.position = r->GetVarint();
-    known.set_back = r->GetBool();
+    known.rolled_back = r->GetBool();
     known.start = r->Get64();
   }
   return r->Done() ? std::optional(std::move(peers)) : std::nullopt;
 }
 
-PeerVerdict Judge(const KnownPeer& known, const PeerLife& life) {
-  if (known.set_back) return PeerVerdict::kSetBack;
-  if (life.incarnation < known.incarnation) return PeerVerdict::kOver;
-  if (!life.found) return PeerVerdict::kWelcome;
-  if (life.incarnation == known.incarnation) {  // the same start, or one that happens to have its number
-    const bool same = !known.found || (*known.found == *life.found && known.start == life.start);
-    return same ? PeerVerdict::kWelcome : PeerVerdict::kSetBack;
+PeerVerdict Judge(const KnownPeer& known, const IncarnationInfo& info) {
+  if (known.rolled_back) return PeerVerdict::kRolledBack;
+  if (info.incarnation < known.incarnation) return PeerVerdict::kOver;
+  if (!info.found) return PeerVerdict::kWelcome;
+  if (info.incarnation == known.incarnation) {  // the same start, or one that happens to have its number
+    const bool same = !known.found || (*known.found == *info.found && known.start == info.start);
+    return same ? PeerVerdict::kWelcome : PeerVerdict::kRolledBack;
   }
   // By the first start after the life that is known: a member that was set back writes by itself, too.
-  std::uint64_t found = *life.found;
+  std::uint64_t found = *info.found;
   bool has_known = false;
   bool has_older = false;
-  for (const PastStart& start : life.starts) {
+  for (const PastStart& start : info.starts) {
     has_known = has_known || start.incarnation == known.incarnation;
     has_older = has_older || start.incarnation < known.incarnation;
     if (start.incarnation > known.incarnation) found = std::min(found, start.found);
   }
-  if (known.found && has_older && !has_known) return PeerVerdict::kSetBack;  // it never lived that life
-  return found < known.position ? PeerVerdict::kSetBack : PeerVerdict::kWelcome;
+  if (known.found && has_older && !has_known) return PeerVerdict::kRolledBack;  // it never lived that life
+  return found < known.position ? PeerVerdict::kRolledBack : PeerVerdict::kWelcome;
 }
 
 KnownPeer PeerMemory::of(ReplicaId peer) const {
@@ -59,13 +59,13 @@ KnownPeer PeerMemory::of(ReplicaId peer) const {
   return found == known_.end() ? KnownPeer() : found->second;
 }
 
-void PeerMemory::Met(ReplicaId peer, const PeerLife& life) {
+void PeerMemory::Met(ReplicaId peer, const IncarnationInfo& info) {
   KnownPeer& known = known_[peer];
-  if (life.incarnation == known.incarnation) return;
-  known.incarnation = life.incarnation;
-  known.found = life.found;
-  known.start = life.start;
-  known.position = std::max(known.position, life.found.value_or(0));
+  if (info.incarnation == known.incarnation) return;
+  known.incarnation = info.incarnation;
+  known.found = info.found;
+  known.start = info.start;
+  known.position = std::max(known.position, info.found.value_or(0));
   KeepNow();
 }
 
@@ -78,8 +78,8 @@ void PeerMemory::Told(ReplicaId peer, std::uint64_t position) {
 
 void PeerMemory::Condemn(ReplicaId peer) {
   KnownPeer& known = known_[peer];
-  if (known.set_back) return;
-  known.set_back = true;
+  if (known.rolled_back) return;
+  known.rolled_back = true;
   KeepNow();
 }
 
@@ -93,7 +93,7 @@ void PeerMemory::Learn(const KnownPeers& others) {
       known.start = theirs.start;
     }
     known.position = std::max(known.position, theirs.position);
-    known.set_back = known.set_back || theirs.set_back;
+    known.rolled_back = known.rolled_back || theirs.rolled_back;
     changed_ = changed_ || known != before;
   }
 }

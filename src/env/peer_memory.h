@@ -23,7 +23,7 @@
 namespace quorate::env {
 
 // What a member says of itself when it calls.
-struct PeerLife {
+struct IncarnationInfo {
   Incarnation incarnation;
   std::optional<std::uint64_t> found;  // the last write in its log at its start; empty: its build does not say
   std::uint64_t start = 0;             // random: tells two starts from the same state apart, should they get one number
@@ -34,7 +34,7 @@ struct KnownPeer {
   Incarnation incarnation;             // the highest that was linked
   std::optional<std::uint64_t> found;  // of that life
   std::uint64_t position = 0;          // the highest that it has said is durable, in any life
-  bool set_back = false;
+  bool rolled_back = false;
   std::uint64_t start = 0;  // of the highest life
   friend bool operator==(const KnownPeer&, const KnownPeer&) = default;
 };
@@ -43,9 +43,9 @@ using KnownPeers = std::map<ReplicaId, KnownPeer>;
 enum class PeerVerdict : std::uint8_t {
   kWelcome,
   kOver,     // a life before the one that is known: its last call comes late, or it was set back and lives
-  kSetBack,  // it has less than it had said is durable
+  kRolledBack,  // it has less than it had said is durable
 };
-PeerVerdict Judge(const KnownPeer& known, const PeerLife& life);
+PeerVerdict Judge(const KnownPeer& known, const IncarnationInfo& info);
 
 // As a message has them, and the file DIR/lives. Total: garbage gives nothing.
 void PutKnownPeers(const KnownPeers& peers, Writer* w);
@@ -61,7 +61,7 @@ class PeerMemory {
   const KnownPeers& all() const { return known_; }
 
   // It is linked. REQUIRES that it is welcome.
-  void Met(ReplicaId peer, const PeerLife& life);
+  void Met(ReplicaId peer, const IncarnationInfo& info);
   void Told(ReplicaId peer, std::uint64_t position);
   void Condemn(ReplicaId peer);
   // What another member remembers. So a newcomer, and one that has lost its memory, know as much as whom they talk to.

@@ -7,13 +7,13 @@ namespace {
 
 constexpr ReplicaId kPeer(7);
 
-PeerLife Life(std::uint64_t incarnation, std::optional<std::uint64_t> found) {
+IncarnationInfo MakeInfo(std::uint64_t incarnation, std::optional<std::uint64_t> found) {
   return {Incarnation(incarnation), found};
 }
 
 class PeerMemoryTest : public ::testing::Test {
  protected:
-  PeerVerdict Verdict(const PeerLife& life) const { return Judge(memory_.of(kPeer), life); }
+  PeerVerdict Verdict(const IncarnationInfo& info) const { return Judge(memory_.of(kPeer), info); }
 
   KnownPeers kept_;
   int times_kept_ = 0;
@@ -24,31 +24,31 @@ class PeerMemoryTest : public ::testing::Test {
 };
 
 TEST_F(PeerMemoryTest, AMemberThatComesBackWithAllItHadToldIsWelcome) {
-  EXPECT_EQ(Verdict(Life(3, 10)), PeerVerdict::kWelcome);
-  memory_.Met(kPeer, Life(3, 10));
+  EXPECT_EQ(Verdict(MakeInfo(3, 10)), PeerVerdict::kWelcome);
+  memory_.Met(kPeer, MakeInfo(3, 10));
   memory_.Told(kPeer, 25);
-  EXPECT_EQ(Verdict(Life(3, 10)), PeerVerdict::kWelcome) << "the same life, a new connection";
-  EXPECT_EQ(Verdict(Life(4, 25)), PeerVerdict::kWelcome);
-  EXPECT_EQ(Verdict(Life(9, 40)), PeerVerdict::kWelcome);
+  EXPECT_EQ(Verdict(MakeInfo(3, 10)), PeerVerdict::kWelcome) << "the same life, a new connection";
+  EXPECT_EQ(Verdict(MakeInfo(4, 25)), PeerVerdict::kWelcome);
+  EXPECT_EQ(Verdict(MakeInfo(9, 40)), PeerVerdict::kWelcome);
 }
 
 TEST_F(PeerMemoryTest, OneThatComesBackWithLessWasSetBack) {
-  memory_.Met(kPeer, Life(3, 10));
+  memory_.Met(kPeer, MakeInfo(3, 10));
   memory_.Told(kPeer, 25);
   memory_.Told(kPeer, 20);  // overtaken on its way
-  EXPECT_EQ(Verdict(Life(4, 24)), PeerVerdict::kSetBack);
-  EXPECT_EQ(Verdict(Life(3, 9)), PeerVerdict::kSetBack) << "another start that has the same number";
-  EXPECT_EQ(Verdict({Incarnation(3), 10, 1}), PeerVerdict::kSetBack) << "and from the same state";
+  EXPECT_EQ(Verdict(MakeInfo(4, 24)), PeerVerdict::kRolledBack);
+  EXPECT_EQ(Verdict(MakeInfo(3, 9)), PeerVerdict::kRolledBack) << "another start that has the same number";
+  EXPECT_EQ(Verdict({Incarnation(3), 10, 1}), PeerVerdict::kRolledBack) << "and from the same state";
 }
 
 TEST_F(PeerMemoryTest, LonelyStartsDoNotMakeUpForWhatWasForgotten) {
-  memory_.Met(kPeer, Life(3, 10));
+  memory_.Met(kPeer, MakeInfo(3, 10));
   memory_.Told(kPeer, 25);
   const auto after = [](PastStarts starts) {
-    return PeerLife{starts.back().incarnation, starts.back().found, 0, std::move(starts)};
+    return IncarnationInfo{starts.back().incarnation, starts.back().found, 0, std::move(starts)};
   };
-  EXPECT_EQ(Verdict(after({{Incarnation(3), 10}, {Incarnation(4), 20}, {Incarnation(6), 30}})), PeerVerdict::kSetBack);
-  EXPECT_EQ(Verdict(after({{Incarnation(2), 5}, {Incarnation(4), 30}})), PeerVerdict::kSetBack)
+  EXPECT_EQ(Verdict(after({{Incarnation(3), 10}, {Incarnation(4), 20}, {Incarnation(6), 30}})), PeerVerdict::kRolledBack);
+  EXPECT_EQ(Verdict(after({{Incarnation(2), 5}, {Incarnation(4), 30}})), PeerVerdict::kRolledBack)
       << "it has no third life";
   EXPECT_EQ(Verdict(after({{Incarnation(3), 10}, {Incarnation(4), 25}, {Incarnation(6), 30}})), PeerVerdict::kWelcome);
   EXPECT_EQ(Verdict(after({{Incarnation(4), 25}, {Incarnation(6), 30}})), PeerVerdict::kWelcome)
@@ -56,47 +56,47 @@ TEST_F(PeerMemoryTest, LonelyStartsDoNotMakeUpForWhatWasForgotten) {
 }
 
 TEST_F(PeerMemoryTest, AFormerLifesLateCallIsNotTakenForThat) {
-  memory_.Met(kPeer, Life(3, 10));
-  memory_.Met(kPeer, Life(5, 30));
-  EXPECT_EQ(Verdict(Life(3, 10)), PeerVerdict::kOver);
-  EXPECT_EQ(Verdict(Life(4, 20)), PeerVerdict::kOver) << "a life that was never linked";
+  memory_.Met(kPeer, MakeInfo(3, 10));
+  memory_.Met(kPeer, MakeInfo(5, 30));
+  EXPECT_EQ(Verdict(MakeInfo(3, 10)), PeerVerdict::kOver);
+  EXPECT_EQ(Verdict(MakeInfo(4, 20)), PeerVerdict::kOver) << "a life that was never linked";
 }
 
 TEST_F(PeerMemoryTest, WhatWasFoundAtAStartWasTold) {
-  memory_.Met(kPeer, Life(3, 10));
-  EXPECT_EQ(Verdict(Life(4, 9)), PeerVerdict::kSetBack);
+  memory_.Met(kPeer, MakeInfo(3, 10));
+  EXPECT_EQ(Verdict(MakeInfo(4, 9)), PeerVerdict::kRolledBack);
 }
 
 TEST_F(PeerMemoryTest, ABuildThatDoesNotSayIsJudgedByItsIncarnation) {
-  memory_.Met(kPeer, Life(3, 10));
-  EXPECT_EQ(Verdict(Life(4, std::nullopt)), PeerVerdict::kWelcome);
-  EXPECT_EQ(Verdict(Life(2, std::nullopt)), PeerVerdict::kOver);
-  memory_.Met(kPeer, Life(4, std::nullopt));
-  EXPECT_EQ(Verdict(Life(5, 9)), PeerVerdict::kSetBack) << "what it had told before still holds";
-  EXPECT_EQ(Verdict(Life(5, 10)), PeerVerdict::kWelcome);
+  memory_.Met(kPeer, MakeInfo(3, 10));
+  EXPECT_EQ(Verdict(MakeInfo(4, std::nullopt)), PeerVerdict::kWelcome);
+  EXPECT_EQ(Verdict(MakeInfo(2, std::nullopt)), PeerVerdict::kOver);
+  memory_.Met(kPeer, MakeInfo(4, std::nullopt));
+  EXPECT_EQ(Verdict(MakeInfo(5, 9)), PeerVerdict::kRolledBack) << "what it had told before still holds";
+  EXPECT_EQ(Verdict(MakeInfo(5, 10)), PeerVerdict::kWelcome);
 }
 
 TEST_F(PeerMemoryTest, ItIsRefusedForGoodAndAfterARestartToo) {
-  memory_.Met(kPeer, Life(3, 10));
+  memory_.Met(kPeer, MakeInfo(3, 10));
   memory_.Condemn(kPeer);
-  EXPECT_EQ(Verdict(Life(8, 1'000)), PeerVerdict::kSetBack);
+  EXPECT_EQ(Verdict(MakeInfo(8, 1'000)), PeerVerdict::kRolledBack);
   const PeerMemory next(kept_);
-  EXPECT_EQ(Judge(next.of(kPeer), Life(8, 1'000)), PeerVerdict::kSetBack);
+  EXPECT_EQ(Judge(next.of(kPeer), MakeInfo(8, 1'000)), PeerVerdict::kRolledBack);
 }
 
 TEST_F(PeerMemoryTest, WhatAnotherRemembersCountsAsIfItHadBeenTold) {
-  memory_.Met(kPeer, Life(3, 10));
+  memory_.Met(kPeer, MakeInfo(3, 10));
   memory_.Learn({{kPeer, {Incarnation(5), 30, 45, false}}});
-  EXPECT_EQ(Verdict(Life(5, 30)), PeerVerdict::kWelcome) << "the very life that the other one knows";
-  EXPECT_EQ(Verdict(Life(6, 44)), PeerVerdict::kSetBack);
-  EXPECT_EQ(Verdict(Life(6, 45)), PeerVerdict::kWelcome);
+  EXPECT_EQ(Verdict(MakeInfo(5, 30)), PeerVerdict::kWelcome) << "the very life that the other one knows";
+  EXPECT_EQ(Verdict(MakeInfo(6, 44)), PeerVerdict::kRolledBack);
+  EXPECT_EQ(Verdict(MakeInfo(6, 45)), PeerVerdict::kWelcome);
   memory_.Learn({{kPeer, {Incarnation(4), 20, 25, true}}});
-  EXPECT_EQ(Verdict(Life(6, 45)), PeerVerdict::kSetBack);
+  EXPECT_EQ(Verdict(MakeInfo(6, 45)), PeerVerdict::kRolledBack);
 }
 
 TEST_F(PeerMemoryTest, EachLifeIsKeptAtOnceAndPositionsNowAndThen) {
-  memory_.Met(kPeer, Life(3, 10));
-  memory_.Met(kPeer, Life(3, 10));
+  memory_.Met(kPeer, MakeInfo(3, 10));
+  memory_.Met(kPeer, MakeInfo(3, 10));
   EXPECT_EQ(times_kept_, 1);
   memory_.Told(kPeer, 25);
   EXPECT_EQ(kept_.at(kPeer).position, 10u);

@@ -68,8 +68,8 @@ void AdmitRepeatOnly(GroupBackend& backend, const std::weak_ptr<const bool>& ali
 }  // namespace
 
 GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine,
-                           members::Present& present, env::Executor& executor, const env::Clock& clock,
-                           std::function<std::vector<std::string>()> troubles, QuorumGuards& guards,
+                           members::CatchUpState& catch_up_state, env::Executor& executor, const env::Clock& clock,
+                           std::function<std::vector<std::string>()> problems, QuorumGuards& guards,
                            SnapshotDownloads& downloads)
     : told_(options.told),
       cluster_(options.cluster),
@@ -78,10 +78,10 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
       group_id_(options.group.group),
       group_(group),
       machine_(machine),
-      present_(present),
+      catch_up_state_(catch_up_state),
       executor_(executor),
       clock_(clock),
-      troubles_(std::move(troubles)),
+      problems_(std::move(problems)),
       guards_(guards),
       downloads_(downloads),
       renewals_(executor, [this](std::vector<LogIndex> used) {
@@ -99,7 +99,7 @@ void GroupBackend::ProposeAs(const coord::Identity& who, const coord::RequestCon
 
 bool GroupBackend::IsCapable(std::uint32_t level) const {
   if (level == coord::kFeatureLevelMin) return true;  // every put passes here
-  return machine_.feature_level() >= level && (level != coord::kMembersLevel || present_.now());
+  return machine_.feature_level() >= level && (level != coord::kMembersLevel || catch_up_state_.now());
 }
 
 // A cluster begins at the lowest level and rises as soon as all first members were linked, which takes a moment after
@@ -272,7 +272,7 @@ void GroupBackend::Read(const coord::RequestContext& context, coord::Query query
 void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
   group_.ReadBarrier(context.deadline_ns,
                      [this, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) {
-                       if (fate == replica::Fate::kApplied && !alive.expired()) present_.Passed();
+                       if (fate == replica::Fate::kApplied && !alive.expired()) catch_up_state_.Passed();
                        done(FromFate(fate));
                      });
 }
@@ -308,7 +308,7 @@ std::vector<coord::MemberInfo> GroupBackend::members() const {
 // Until its table was once of the present, a member has something newer: what it was told at its start.
 std::vector<coord::MemberInfo> GroupBackend::KnownMembers() const {
   std::vector<coord::MemberInfo> table = machine_.members();
-  if (present_.once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty()) return table;
+  if (catch_up_state_.once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty()) return table;
   std::vector<coord::MemberInfo> out;
   for (coord::MemberInfo info : told_) {
     for (const coord::MemberInfo& published : table) {

@@ -29,8 +29,8 @@ class Waiting;
 
 class GroupBackend final : public coord::MachineBackend {
  public:
-  GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine, members::Present& present,
-               env::Executor& executor, const env::Clock& clock, std::function<std::vector<std::string>()> troubles,
+  GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine, members::CatchUpState& catch_up_state,
+               env::Executor& executor, const env::Clock& clock, std::function<std::vector<std::string>()> problems,
                QuorumGuards& guards, SnapshotDownloads& downloads);
   // Delivers what watches are due, soon.
   void PumpWatchesBy(std::function<void()> pump) { pump_watches_ = std::move(pump); }
@@ -56,7 +56,7 @@ class GroupBackend final : public coord::MachineBackend {
   coord::Machine& machine() override { return machine_; }
   coord::ClusterView cluster() const override;
   std::vector<coord::MemberInfo> members() const override;
-  std::vector<std::string> troubles() const override { return troubles_(); }
+  std::vector<std::string> problems() const override { return problems_(); }
   void MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) override;
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
     return downloads_.Open(format);
@@ -95,10 +95,10 @@ class GroupBackend final : public coord::MachineBackend {
   const GroupId group_id_;
   replica::Group& group_;
   coord::Machine& machine_;
-  members::Present& present_;
+  members::CatchUpState& catch_up_state_;
   env::Executor& executor_;
   const env::Clock& clock_;
-  const std::function<std::vector<std::string>()> troubles_;
+  const std::function<std::vector<std::string>()> problems_;
   QuorumGuards& guards_;
   SnapshotDownloads& downloads_;
   TokenRenewals renewals_;

@@ -205,11 +205,11 @@ TEST(GroupBackendTest, ARemovalIsAnsweredOnceTheVoteIsNeededNoMore) {
   EXPECT_EQ(*said, "ok");
 
   TestMember slow;
-  const auto patient = slow.Begin(coord::RemoveMember{ReplicaId(3)});
+  const auto slow_result = slow.Begin(coord::RemoveMember{ReplicaId(3)});
   slow.executor.RunFor(3 * kSecond);
-  EXPECT_EQ(*patient, "not answered");
+  EXPECT_EQ(*slow_result, "not answered");
   slow.executor.RunFor(2 * kSecond);
-  EXPECT_EQ(*patient, "ok") << "before the client gives up";
+  EXPECT_EQ(*slow_result, "ok") << "before the client gives up";
 }
 
 TEST(GroupBackendTest, ANewClusterIsGivenAMomentToRiseToWhatARequestNeeds) {

@@ -39,17 +39,17 @@ class GroupHostImpl final : public GroupHost {
     if (!group.ok()) return group.status();
     group_ = *std::move(group);
     control_.emplace(*group_);
-    present_.emplace(*group_, hooks_.on_present);
+    catch_up_state_.emplace(*group_, hooks_.on_caught_up);
     guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
     downloads_.emplace(Maker(), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
-    backend_.emplace(options_, *group_, *machine_, *present_, node_.executor, node_.clock, hooks_.troubles,
+    backend_.emplace(options_, *group_, *machine_, *catch_up_state_, node_.executor, node_.clock, hooks_.problems,
                      *guards_, *downloads_);
     reconfiguration_.emplace(self(), *control_);
     raiser_.emplace(options_, *backend_, node_.clock, [this] { return CommonFeatureLevel(); });
     if (options_.feature_level_delay_ns != 0)
       guards_->CheckRisesBy([this](std::uint32_t level) { return raiser_->Check(level); });
     auto_compaction_.emplace(options_.auto_compaction, [this](Revision revision) { Compact(revision); });
-    housekeeping_.emplace(options_, *backend_, *present_, node_.executor, node_.clock, [this] { Tick(); });
+    housekeeping_.emplace(options_, *backend_, *catch_up_state_, node_.executor, node_.clock, [this] { Tick(); });
     backend_->PumpWatchesBy([this] {
       if (housekeeping_) housekeeping_->PumpSoon();  // it goes first
     });
@@ -59,7 +59,7 @@ class GroupHostImpl final : public GroupHost {
   GroupBackend& backend() override { return *backend_; }
   coord::Machine& machine() override { return *machine_; }
   replica::Group& group() override { return *group_; }
-  members::Present& present() override { return *present_; }
+  members::CatchUpState& catch_up_state() override { return *catch_up_state_; }
   const FeatureLevelRaiser& feature_level() const override { return *raiser_; }
 
   void Stop(std::uint64_t timeout_ns, std::function<void(Status)> done) override {
@@ -95,7 +95,7 @@ class GroupHostImpl final : public GroupHost {
     };
     options.hold = [this] { return machine_->backlogged() || (options_.group.hold && options_.group.hold()); };
     options.may_sleep = [this] {
-      const bool informed = present_->now() || !group_->leadership().leader;
+      const bool informed = catch_up_state_->now() || !group_->leadership().leader;
       return informed && (!options_.group.may_sleep || options_.group.may_sleep());
     };
     options.on_wake = [this] {
@@ -111,12 +111,12 @@ class GroupHostImpl final : public GroupHost {
 
   void Tick() {
     if (!backend_->asleep()) {
-      present_->Look();
-      hooks_.chores();
+      catch_up_state_->Look();
+      hooks_.periodic_tasks();
     }
     auto_compaction_->Tick(node_.clock.MonotonicNs(), machine_->revision(), machine_->compact_revision(),
                            backend_->cluster().leader == self());
-    if (options_.of_a_space() || !present_->now()) return;
+    if (options_.of_a_space() || !catch_up_state_->now()) return;
     // What is done by the member table, and only while it is of the present.
     raiser_->Tick();
     if (options_.follows_table && machine_->feature_level() >= coord::kMembersLevel) {
@@ -156,7 +156,7 @@ class GroupHostImpl final : public GroupHost {
   const std::unique_ptr<replica::StateMachine> observed_;  // null: the group has the machine itself
   std::unique_ptr<replica::Group> group_;
   std::optional<members::GroupControl> control_;
-  std::optional<members::Present> present_;
+  std::optional<members::CatchUpState> catch_up_state_;
   std::optional<QuorumGuards> guards_;
   std::optional<SnapshotDownloads> downloads_;
   std::optional<GroupBackend> backend_;

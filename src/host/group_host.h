@@ -32,7 +32,7 @@ class GroupHost {
   virtual GroupBackend& backend() = 0;
   virtual coord::Machine& machine() = 0;
   virtual replica::Group& group() = 0;
-  virtual members::Present& present() = 0;
+  virtual members::CatchUpState& catch_up_state() = 0;
   virtual const FeatureLevelRaiser& feature_level() const = 0;
 
   // Done when somebody else leads, or `timeout_ns` has passed, and what was applied is durable: the next start has

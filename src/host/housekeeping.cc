@@ -17,7 +17,7 @@ constexpr std::uint64_t kPostponeMaxNs = 30'000'000'000;
 
 }  // namespace
 
-Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, const members::Present& present,
+Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, const members::CatchUpState& present,
                            env::Executor& executor, const env::Clock& clock, std::function<void()> chores)
     : published_(options.self),
       joined_(!IsVoter(options.group.core.initial, options.self.id)),

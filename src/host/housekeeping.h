@@ -21,7 +21,7 @@ class Housekeeping {
  public:
   // `chores` are run at every tick, about every 100 ms; once a minute while the group sleeps and no time runs out in
   // it.
-  Housekeeping(const HostOptions& options, GroupBackend& backend, const members::Present& present,
+  Housekeeping(const HostOptions& options, GroupBackend& backend, const members::CatchUpState& present,
                env::Executor& executor, const env::Clock& clock, std::function<void()> chores);
   ~Housekeeping();
   Housekeeping(const Housekeeping&) = delete;
@@ -47,7 +47,7 @@ class Housekeeping {
   const std::uint64_t election_ns_;
   const std::function<void()> chores_;
   GroupBackend& backend_;
-  const members::Present& present_;
+  const members::CatchUpState& present_;
   env::Executor& executor_;
   const env::Clock& clock_;
   std::unique_ptr<SessionGrace> grace_;  // null unless this member leads a group with ZooKeeper sessions

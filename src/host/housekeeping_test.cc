@@ -30,8 +30,8 @@ class Listener final : public coord::WatchSink {
 
 struct Kept {
   explicit Kept(TestMember& member, const HostOptions& options = OptionsOfThree())
-      : housekeeping(options, member.backend, member.present, member.executor, member.clock, [this] { ++chores; }) {}
-  int chores = 0;
+      : housekeeping(options, member.backend, member.catch_up_state, member.executor, member.clock, [this] { ++periodic_task_runs; }) {}
+  int periodic_task_runs = 0;
   Housekeeping housekeeping;
 };
 
@@ -53,7 +53,7 @@ TEST(HousekeepingTest, LeasesEndAlsoAfterALeaderWhoCouldDecideNothing) {
     member.Pass(2 * kSecond);
     EXPECT_TRUE(member.machine->Leases().empty()) << id;
   }
-  EXPECT_GT(kept.chores, 100);
+  EXPECT_GT(kept.periodic_task_runs, 100);
 }
 
 // Lets time pass as in one long step of the event loop: the next tick is late.

@@ -95,7 +95,7 @@ inline HostOptions OptionsOfThree() {
 struct TestMember {
   explicit TestMember(std::uint32_t level = coord::kFeatureLevelMax) {
     if (level > coord::kFeatureLevelMin) Raise(level);
-    present.Look();
+    catch_up_state.Look();
     executor.RunDue();
   }
   void Raise(std::uint32_t level) {
@@ -148,14 +148,14 @@ struct TestMember {
   store::MemoryEngine engine{storage, executor};
   std::unique_ptr<coord::Machine> machine = coord::Machine::Make({}, engine);
   FakeGroup group{*machine, executor, clock};
-  members::Present present{group, [] {}};
+  members::CatchUpState catch_up_state{group, [] {}};
   std::set<ReplicaId> linked = {ReplicaId(2), ReplicaId(3)};
   std::set<ReplicaId> caught_up;
   HostHooks hooks = MakeHooks();
   QuorumGuards guards{kSelf, group, *machine, hooks, [this] { return caught_up; }};
   SnapshotDownloads downloads{{}, group, *machine, executor, clock, hooks.open_etcd_file};
-  GroupBackend backend{OptionsOfThree(),      group,  *machine, present, executor, clock,
-                       hooks.troubles, guards, downloads};
+  GroupBackend backend{OptionsOfThree(),      group,  *machine, catch_up_state, executor, clock,
+                       hooks.problems, guards, downloads};
 
  private:
   class EmptyDownload final : public coord::SnapshotDownload {

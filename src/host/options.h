@@ -77,10 +77,10 @@ struct HostHooks {
   std::function<std::uint32_t(ReplicaId)> knows_level;  // up to which feature level its build does; 0: nobody can say
   std::function<Status()> prepare_to_grow = [] { return Status::Ok(); };  // before the first other member is added
   std::function<Status(ReplicaId)> let_leave = [](ReplicaId) { return Status::Ok(); };  // before one is removed
-  std::function<std::vector<std::string>()> troubles = [] { return std::vector<std::string>(); };  // status names them
+  std::function<std::vector<std::string>()> problems = [] { return std::vector<std::string>(); };  // status names them
   std::function<void()> on_applied = [] {};  // after each turn in which entries were applied
-  std::function<void()> on_present = [] {};  // the tables say what is so now (host/membership/present.h)
-  std::function<void()> chores = [] {};      // about every 100 ms, while the group is awake
+  std::function<void()> on_caught_up = [] {};  // the tables say what is so now (host/membership/present.h)
+  std::function<void()> periodic_tasks = [] {};      // about every 100 ms, while the group is awake
   OpenEtcdFile open_etcd_file;               // REQUIRED where clients may ask for one
   // What stands between the group and its state machine, which outlives it. Empty: nothing does.
   std::function<std::unique_ptr<replica::StateMachine>(coord::Machine& machine)> observe;

@@ -23,7 +23,7 @@ TEST(PeerTableTest, LinksAndFileFollowTheTableAndWhoLeavesKeepsItsOwnLastWord) {
     for (const coord::MemberInfo& one : list) out.push_back(one.id);
     return out;
   };
-  members::PeerTable table(kSelf, member.machine->members(), member.group, *member.machine, member.present,
+  members::PeerTable table(kSelf, member.machine->members(), member.group, *member.machine, member.catch_up_state,
                            member.executor,
                            {[&](const members::MemberList& peers, const std::vector<ReplicaId>& gone) {
                               dialled = ids(peers);

@@ -17,15 +17,15 @@ struct LeaderWithSessions : TestMember {
     Begin(coord::OpenZnodeSession{kGracedSession, 10'000, "password"});
     Begin(coord::LeaseGrantRequest{1, 10});
   }
-  bool SessionLives() const { return machine->LastSequence(kGracedSession).has_value(); }
+  bool SessionIsAlive() const { return machine->LastSequence(kGracedSession).has_value(); }
 
-  Housekeeping housekeeping{OptionsOfThree(), backend, present, executor, clock, [] {}};
+  Housekeeping housekeeping{OptionsOfThree(), backend, catch_up_state, executor, clock, [] {}};
 };
 
 TEST(SessionGraceTest, WithoutALossASessionEndsAtItsDeadline) {
   LeaderWithSessions leader;
   leader.Pass(10 * kSecond + kSecond / 2);
-  EXPECT_FALSE(leader.SessionLives());
+  EXPECT_FALSE(leader.SessionIsAlive());
 }
 
 TEST(SessionGraceTest, AfterALossSessionsOutliveTheMembersLastAnswersAndLeasesEndAsBefore) {
@@ -38,10 +38,10 @@ TEST(SessionGraceTest, AfterALossSessionsOutliveTheMembersLastAnswersAndLeasesEn
       leader.linked.erase(kLostMember);
     }
     leader.Pass(12 * kSecond + kSecond * 7 / 10);
-    EXPECT_TRUE(leader.SessionLives());
+    EXPECT_TRUE(leader.SessionIsAlive());
     EXPECT_TRUE(leader.machine->Leases().empty());
     leader.Pass(kSecond);
-    EXPECT_FALSE(leader.SessionLives());
+    EXPECT_FALSE(leader.SessionIsAlive());
   }
 }
 
@@ -49,12 +49,12 @@ TEST(SessionGraceTest, AMemberThatFellSilentInAnIdleGroupIsNoticedBeforeASession
   LeaderWithSessions leader;
   leader.group.now.commit = LogIndex(5);
   leader.Pass(10 * kSecond + kSecond / 5);
-  EXPECT_TRUE(leader.SessionLives());
+  EXPECT_TRUE(leader.SessionIsAlive());
   leader.group.now.commit = LogIndex(6);  // The entry that the silent member does not acknowledge.
   leader.Pass(12 * kSecond + kSecond * 7 / 10);
-  EXPECT_TRUE(leader.SessionLives());
+  EXPECT_TRUE(leader.SessionIsAlive());
   leader.Pass(kSecond);
-  EXPECT_FALSE(leader.SessionLives());
+  EXPECT_FALSE(leader.SessionIsAlive());
 }
 
 TEST(SessionGraceTest, AMemberThatFailsAgainAndAgainCannotKeepASessionAlive) {
@@ -63,7 +63,7 @@ TEST(SessionGraceTest, AMemberThatFailsAgainAndAgainCannotKeepASessionAlive) {
     if (leader.linked.erase(kLostMember) == 0) leader.linked.insert(kLostMember);
     leader.Pass(kSecond);
   }
-  EXPECT_FALSE(leader.SessionLives());
+  EXPECT_FALSE(leader.SessionIsAlive());
 }
 
 }  // namespace

@@ -15,8 +15,8 @@ constexpr std::uint64_t kClaimRetryNs = 250'000'000;  // only a command finds th
 
 std::uint64_t Waiting::LimitFor(std::uint64_t deadline_ns) const {
   const std::uint64_t now = clock_.MonotonicNs();
-  if (deadline_ns == 0) return now + kPatienceNs;
-  return now + std::min(kPatienceNs, (std::max(deadline_ns, now) - now) / 5 * 4);
+  if (deadline_ns == 0) return now + kTimeoutNs;
+  return now + std::min(kTimeoutNs, (std::max(deadline_ns, now) - now) / 5 * 4);
 }
 
 void Waiting::Add(std::uint64_t limit_ns, Request request) {

@@ -22,7 +22,7 @@ class Waiting {
  public:
   static constexpr std::size_t kMost = 1'024;
   static constexpr std::uint64_t kBytesMost = 32 << 20;
-  static constexpr std::uint64_t kPatienceNs = 4'000'000'000;  // etcdctl waits for five seconds
+  static constexpr std::uint64_t kTimeoutNs = 4'000'000'000;  // etcdctl waits for five seconds
 
   struct Request {
     std::vector<coord::across::AttemptId> obstacles;

@@ -49,7 +49,7 @@ TEST_F(WaitingTest, TheyAreToldWhichTransactionBeforeTheirDeadlineAndHappenNoMor
   const auto put = Begin(Put("k", 1));
   Pass(kSecond / 10 * 9);
   EXPECT_THAT(*hurried, ::testing::HasSubstr("transaction 1-abc"));
-  Pass(Waiting::kPatienceNs);
+  Pass(Waiting::kTimeoutNs);
   EXPECT_EQ(*put, *hurried);
   Commit();
   EXPECT_EQ(*Get(), "vvv");

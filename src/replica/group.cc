@@ -165,7 +165,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     status.log_first = release_.start().Next();
     status.snapshots_installed = driver_.installer().installed();
     status.read_barriers = read_barriers_;
-    status.asleep = sleep_.asleep();
+    status.asleep = sleep_.quiesced();
     if (snapshots_ != nullptr) {
       const SnapshotTraffic traffic = snapshots_->traffic();
       status.snapshot_bytes_sent = traffic.bytes_sent;
@@ -176,7 +176,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
   const consensus::Leadership& leadership() const override { return leadership_; }
   LogIndex decided() const override { return driver_.decided(); }
-  bool asleep() const override { return sleep_.asleep(); }
+  bool asleep() const override { return sleep_.quiesced(); }
   bool installing() const override { return driver_.installer().installing(); }
   const consensus::Membership& membership() const override { return standing_.in_force; }
   std::map<ReplicaId, PeerProgress> progress() const override {
@@ -695,7 +695,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   std::uint64_t ticks_unswept_ = 0;
   BusyPeers busy_peers_{options_};
   Ticker ticker_{GridOf(options_), env_.executor, env_.clock, [this](std::uint64_t ticks) { OnRing(ticks); }};
-  Sleep sleep_{options_.core.self, options_.sleep_after_ticks, driver_, *this};
+  Quiescer sleep_{options_.core.self, options_.sleep_after_ticks, driver_, *this};
   std::unique_ptr<Snapshots> snapshots_;
 };
 

@@ -21,8 +21,8 @@ TEST(PeersTest, WhoWasLostCountsForAWhile) {
 
 TEST(PeersTest, WhatComesTwiceOrLateIsARepeat) {
   Peers peers(10);
-  const auto repeats = [&](std::uint64_t life, std::uint64_t proposal) {
-    return peers.IsRepeat({kPeer, Incarnation(life), ProposalId(proposal)});
+  const auto repeats = [&](std::uint64_t incarnation, std::uint64_t proposal) {
+    return peers.IsRepeat({kPeer, Incarnation(incarnation), ProposalId(proposal)});
   };
   EXPECT_FALSE(repeats(1, 5));
   EXPECT_TRUE(repeats(1, 5));

@@ -4,13 +4,13 @@
 
 namespace quorate::replica {
 
-bool Sleep::HasLinksToAQuorum() const {
+bool Quiescer::HasLinksToAQuorum() const {
   return consensus::Agreed<int>(group_.membership(), [this](ReplicaId voter) {
            return voter == self_ || driver_.linked(voter) ? 1 : 0;
          }) != 0;
 }
 
-void Sleep::OnTicks(std::uint64_t ticks) {
+void Quiescer::OnTicks(std::uint64_t ticks) {
   quiet_ticks_ += ticks;
   if (after_ticks_ == 0 || quiet_ticks_ < after_ticks_) return;
   quiet_ticks_ = after_ticks_ / 2;  // if not now, then soon
@@ -25,15 +25,15 @@ void Sleep::OnTicks(std::uint64_t ticks) {
   driver_.Step(std::move(quiesce));
 }
 
-void Sleep::OnLull(ReplicaId from) {
+void Quiescer::OnLull(ReplicaId from) {
   if (after_ticks_ == 0 || group_.leadership().leader != from) return group_.Send(from, Rouse{});
-  if (asleep_) return;
+  if (quiesced_) return;
   trying_ = Trying::kAsFollower;
   agreed_ = false;
   driver_.Step(consensus::Quiesce{});
 }
 
-void Sleep::Conclude() {
+void Quiescer::Conclude() {
   const Trying tried = std::exchange(trying_, Trying::kNot);
   const std::optional<ReplicaId>& leader = group_.leadership().leader;
   const bool may = tried == Trying::kAlone      ? !leader && !HasLinksToAQuorum()
@@ -43,7 +43,7 @@ void Sleep::Conclude() {
     if (tried == Trying::kAsFollower) RouseLeader();
     return;
   }
-  asleep_ = true;
+  quiesced_ = true;
   group_.OnSleep(true);
   if (tried != Trying::kAsLeader) return;
   for (const ReplicaId member : consensus::AllReplicas(group_.membership())) {
@@ -52,7 +52,7 @@ void Sleep::Conclude() {
 }
 
 // A leader teaches who is back, and finds out that it has lost its quorum. To a follower only its leader matters.
-void Sleep::OnLinkChanged(ReplicaId peer) {
+void Quiescer::OnLinkChanged(ReplicaId peer) {
   if (after_ticks_ == 0) return;
   const std::optional<ReplicaId>& leader = group_.leadership().leader;
   if (leader == self_ ? driver_.linked(peer) || !HasLinksToAQuorum() : !leader || leader == peer) {
@@ -61,13 +61,13 @@ void Sleep::OnLinkChanged(ReplicaId peer) {
   }
 }
 
-void Sleep::Rise() {
-  asleep_ = false;
+void Quiescer::Rise() {
+  quiesced_ = false;
   driver_.Step(consensus::Wake{});
   group_.OnSleep(false);
 }
 
-void Sleep::RouseLeader() {
+void Quiescer::RouseLeader() {
   const std::optional<ReplicaId>& leader = group_.leadership().leader;
   if (leader && leader != self_) group_.Send(*leader, Rouse{});
 }

@@ -24,25 +24,25 @@ class Sleeper {
   virtual const consensus::Membership& membership() const = 0;
   virtual bool IsIdle() const = 0;  // nothing outside the core waits for a tick
   virtual void Send(ReplicaId to, const PeerMessage& message) = 0;
-  virtual void OnSleep(bool asleep) = 0;
+  virtual void OnSleep(bool quiesced) = 0;
 };
 
-class Sleep {
+class Quiescer {
  public:
   // `after_ticks` without work; 0: never.
-  Sleep(ReplicaId self, std::uint64_t after_ticks, Driver& driver, Sleeper& group)
+  Quiescer(ReplicaId self, std::uint64_t after_ticks, Driver& driver, Sleeper& group)
       : self_(self), after_ticks_(after_ticks), driver_(driver), group_(group) {}
 
-  bool asleep() const { return asleep_; }
+  bool quiesced() const { return quiesced_; }
   void Wake() {
     quiet_ticks_ = 0;
-    if (!asleep_) return;
+    if (!quiesced_) return;
     Rise();
     RouseLeader();
   }
   // A leader that speaks is awake. Roused all the same, over a long way it would hear that when it sleeps again.
   void OnHeard(ReplicaId from) {
-    if (asleep_ && group_.leadership().leader == from) Rise();
+    if (quiesced_ && group_.leadership().leader == from) Rise();
   }
 
   void OnTicks(std::uint64_t ticks);
@@ -50,7 +50,7 @@ class Sleep {
   void OnLinkChanged(ReplicaId peer);  // before the core hears of it
   void OnReady(bool may_quiesce) {
     agreed_ = may_quiesce;
-    if (asleep_) Wake();
+    if (quiesced_) Wake();
   }
   void AfterPump() {
     if (trying_ != Trying::kNot) Conclude();
@@ -70,7 +70,7 @@ class Sleep {
   std::uint64_t quiet_ticks_ = 0;
   Trying trying_ = Trying::kNot;  // in this turn
   bool agreed_ = false;           // the core has, with its last word
-  bool asleep_ = false;
+  bool quiesced_ = false;
 };
 
 }  // namespace quorate::replica

@@ -428,9 +428,9 @@ class Node {
     around.knows_level = [this](ReplicaId member) { return LevelOf(member); };
     around.prepare_to_grow = [this] { return ListenToPeers(); };
     around.let_leave = [this](ReplicaId member) { return spaces_->manager().admin().LetLeave(member); };
-    around.troubles = [this] {
-      std::vector<std::string> all = set_back_->Troubles();
-      std::ranges::move(serving_.Troubles(), std::back_inserter(all));
+    around.problems = [this] {
+      std::vector<std::string> all = set_back_->Problems();
+      std::ranges::move(serving_.Problems(), std::back_inserter(all));
       return all;
     };
     around.on_applied = [this] {
@@ -438,8 +438,8 @@ class Node {
       peer_table_->OnApplied();
       spaces_->manager().OnApplied();
     };
-    around.on_present = around.on_applied;
-    around.chores = [this] { DoChores(); };
+    around.on_caught_up = around.on_applied;
+    around.periodic_tasks = [this] { DoChores(); };
     around.open_etcd_file = [](std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place) {
       return std::make_unique<etcd_file::EtcdFileDownload>(std::move(source), std::move(place));
     };
@@ -461,7 +461,7 @@ class Node {
       positions_kept_ns_ = now;
       memory_->Keep();
     }
-    transport_->AdmitUnknown(!host_->present().now());
+    transport_->AdmitUnknown(!host_->catch_up_state().now());
   }
 
   // Who the others are, and how they are.
@@ -471,14 +471,14 @@ class Node {
       return id == config_.self || directory_->peers().contains(id) || memory_->of(id).incarnation;
     };
     reception_.emplace(config_, *host_, *set_back_,
-                       Reception::Peers{[this](ReplicaId id) { return Linked().contains(id); }, met});
+                       JoinHandler::Peers{[this](ReplicaId id) { return Linked().contains(id); }, met});
     relocation_.emplace(config_, *host_);
     leader_report_.emplace(config_, host_->group(), host_->backend(), *transport_, manager_);
     // Who was removed stays so, whatever is still to be executed.
     const std::vector<ReplicaId> removed = machine().removed_members();
     transport_->SetRemoved({removed.begin(), removed.end()});
     peer_table_ = std::make_unique<members::PeerTable>(config_.self, InfosOf(config_), host_->group(), machine(),
-                                                       host_->present(), executor_, PeerSinks());
+                                                       host_->catch_up_state(), executor_, PeerSinks());
   }
 
   members::PeerTable::Sinks PeerSinks() {
@@ -523,8 +523,8 @@ class Node {
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
   std::optional<spaces::SpaceNode> spaces_;
-  std::optional<SetBackMembers> set_back_;
-  std::optional<Reception> reception_;
+  std::optional<MemberReplacer> set_back_;
+  std::optional<JoinHandler> reception_;
   std::optional<Relocation> relocation_;
   std::optional<LeaderReport> leader_report_;
   std::unique_ptr<members::PeerTable> peer_table_;

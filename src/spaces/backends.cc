@@ -147,7 +147,7 @@ void Backends::Resolve(const std::string& name, std::function<void(Result<GroupI
   coord::RequestContext context;
   if (const Result<GroupId> known = look(); usable(known)) {
     context.deadline_ns = parts_->started_ns + kCurrentTableWaitNs;
-    if (space_context.TableIsOfThisLife() || space_context.now_ns() >= context.deadline_ns) return done(known);
+    if (space_context.IsTableReplayed() || space_context.now_ns() >= context.deadline_ns) return done(known);
   }
   space_context.first_group.backend().ReadBarrier(context, [look, usable, done = std::move(done),
                                                    alive = std::weak_ptr(parts_->context.alive)](const Status& passed) {

@@ -14,7 +14,7 @@
 namespace quorate::edge {
 namespace {
 
-constexpr std::uint64_t kPatienceNs = 60'000'000'000;
+constexpr std::uint64_t kTimeoutNs = 60'000'000'000;
 
 class OtherReactor {
  public:
@@ -37,7 +37,7 @@ class StrandTest : public testing::Test {
   auto Ask(Task task) {
     std::optional<decltype(task())> told;
     strand_->executor().Post([&] { strand_->RunOnMain([&told, answer = task()] { told = answer; }); });
-    EXPECT_TRUE(main_thread_.RunUntil([&] { return told.has_value(); }, kPatienceNs));
+    EXPECT_TRUE(main_thread_.RunUntil([&] { return told.has_value(); }, kTimeoutNs));
     return told.value();
   }
 
@@ -72,7 +72,7 @@ TEST_F(StrandTest, GoesHomeWhenItAsksTo) {
   strand_->Offload(others_[0].executor);
   std::optional<bool> was_offloaded;
   strand_->executor().Post([&] { strand_->ReturnToMain([&] { was_offloaded = strand_->offloaded(); }); });
-  ASSERT_TRUE(main_thread_.RunUntil([&] { return was_offloaded.has_value(); }, kPatienceNs));
+  ASSERT_TRUE(main_thread_.RunUntil([&] { return was_offloaded.has_value(); }, kTimeoutNs));
   EXPECT_EQ(was_offloaded, false);
 }
 
@@ -84,7 +84,7 @@ TEST_F(StrandTest, WhatAReactorThatStandsStillWasGivenIsDoneAtHome) {
   strand_->RunOnStrand([&] { order.push_back(1); });
   strand_->Reclaim();
   strand_->RunOnStrand([&] { order.push_back(2); });
-  ASSERT_TRUE(main_thread_.RunUntil([&] { return order.size() == 3; }, kPatienceNs));
+  ASSERT_TRUE(main_thread_.RunUntil([&] { return order.size() == 3; }, kTimeoutNs));
   EXPECT_EQ(order, (std::vector{1, 2, 3}));
 }
 
@@ -112,7 +112,7 @@ TEST_F(StrandTest, KeepsEveryOrderAndEveryTimerOverManyMoves) {
     if (given < kEach) main_thread_.Post(turn);
   };
   main_thread_.Post(turn);
-  EXPECT_TRUE(main_thread_.RunUntil([&] { return received == 3 * kEach; }, kPatienceNs));
+  EXPECT_TRUE(main_thread_.RunUntil([&] { return received == 3 * kEach; }, kTimeoutNs));
   third.join();
   strand_->Reclaim();
   EXPECT_EQ((std::array{dispatched, posted, rung, all}), (std::array{kEach, kEach, kEach, 3 * kEach}));

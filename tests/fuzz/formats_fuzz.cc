@@ -228,22 +228,22 @@ bool RunDirectoryFile(std::string_view input) {
 // ---- reports
 
 Inputs HealthReportSeeds() {
-  server::health::Vitals report;
+  server::health::HealthReport report;
   report.id = report.leader = ReplicaId(1);
   for (const std::uint64_t id : {1, 2, 3})
     report.members.push_back({.id = ReplicaId(id), .name = "n", .reached = id < 3});
   report.certificates.push_back({"--cert-file", "a.pem", 100, ""});
   report.disk = {1, 100};
   report.size_bytes = report.quota_bytes = report.syncs = report.connections = report.wall_ms = 1000;
-  return {server::health::EncodeVitals({report})};
+  return {server::health::EncodeHealthReports({report})};
 }
 
 bool RunHealthReport(std::string_view input) {
-  const auto reports = server::health::DecodeVitals(input);
+  const auto reports = server::health::DecodeHealthReports(input);
   if (!reports) return false;
-  const server::health::Picture picture({reports->front()});
-  server::health::Diagnose(picture);
-  return !picture.Summary().empty();
+  const server::health::ClusterHealth cluster_health({reports->front()});
+  server::health::Diagnose(cluster_health);
+  return !cluster_health.Summary().empty();
 }
 
 Inputs RecoverySeeds() {

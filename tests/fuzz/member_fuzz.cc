@@ -109,9 +109,9 @@ class Wire final : public env::Transport {
 };
 
 // One process: what it has in memory goes with it.
-class Life {
+class Node {
  public:
-  Life(replica::VirtualLoop& loop, env::MemoryDisk& disk, Wire& wire, ReplicaId self, consensus::Protocol protocol,
+  Node(replica::VirtualLoop& loop, env::MemoryDisk& disk, Wire& wire, ReplicaId self, consensus::Protocol protocol,
        bool first, replica::StateMachine& machine) {
     wal::LogOptions log;
     log.identity = {kCluster, self, protocol};
@@ -196,8 +196,8 @@ class Cluster {
   // The honest member's clients have their answers, and a new life finds what the old one had.
   void End() {
     loop_.RunFor(2 * kTimeoutNs);
-    CHECK(waiting_ == 0 || life_->failed) << waiting_ << " calls without an answer";
-    const bool failed = life_->failed;
+    CHECK(waiting_ == 0 || honest_node_->failed) << waiting_ << " calls without an answer";
+    const bool failed = honest_node_->failed;
     const LogIndex applied = machine_->applied();
     const std::uint64_t hash = machine_->StateHash();
     machine_->FlushAll([](const Status&) {});
@@ -213,9 +213,9 @@ class Cluster {
   ~Cluster() { Stop(); }
 
  private:
-  replica::Group& honest() { return life_->group(); }
+  replica::Group& honest() { return honest_node_->group(); }
   bool Established() {
-    return life_->group().status().leadership.established && other_->group().status().leadership.established;
+    return honest_node_->group().status().leadership.established && other_->group().status().leadership.established;
   }
   void StartHonest() {
     engine_.emplace(storage_, loop_);
@@ -230,13 +230,13 @@ class Cluster {
     }
     CHECK(machine.ok()) << machine.status().message();
     machine_ = *std::move(machine);
-    life_.emplace(loop_, disk_, wire_, kHonest, protocol_, !hostile_leads_, *machine_);
+    honest_node_.emplace(loop_, disk_, wire_, kHonest, protocol_, !hostile_leads_, *machine_);
     Link();
   }
   void Stop() {
     wire_.peer = other_wire_.peer = nullptr;
     if (link_) other_->group().OnLinkDown(kHonest, std::exchange(link_, {}));
-    life_.reset();
+    honest_node_.reset();
     machine_.reset();
     engine_.reset();
   }
@@ -249,7 +249,7 @@ class Cluster {
     wire_.peer = &other_->group();
     other_wire_.peer = &honest();
     honest().OnLinkUp(kHostile, link_, other_->incarnation());
-    other_->group().OnLinkUp(kHonest, link_, life_->incarnation());
+    other_->group().OnLinkUp(kHonest, link_, honest_node_->incarnation());
   }
 
   void Say(const std::string& message) {
@@ -313,11 +313,11 @@ class Cluster {
   env::MemoryDisk disk_{loop_, 1}, other_disk_{loop_, 2};
   Wire wire_{loop_, kHonest}, other_wire_{loop_, kHostile};
   Credulous other_machine_{loop_};
-  std::optional<Life> other_;
+  std::optional<Node> other_;
   store::MemoryStorage storage_;
   std::optional<store::MemoryEngine> engine_;
   std::unique_ptr<coord::Machine> machine_;
-  std::optional<Life> life_;
+  std::optional<Node> honest_node_;
   LinkId link_;
   std::uint64_t links_ = 0, snapshots_ = 0;
   int waiting_ = 0;

@@ -117,10 +117,10 @@ class Node final : private env::Transport, private env::Random {
     host::HostHooks hooks;
     hooks.linked = [] { return std::set<ReplicaId>(); };
     hooks.knows_level = [](ReplicaId) { return coord::kFeatureLevelMax; };
-    hooks.on_applied = hooks.on_present = [this] {
+    hooks.on_applied = hooks.on_caught_up = [this] {
       if (manager_) manager_->OnApplied();
     };
-    hooks.chores = [this] { manager_->Tick(); };
+    hooks.periodic_tasks = [this] { manager_->Tick(); };
     return hooks;
   }
 

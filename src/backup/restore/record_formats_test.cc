@@ -96,7 +96,7 @@ TEST(RecordFormats, AMachineTakesRecordsOfSeveralModelsAndGivesThemOn) {
   coord::MachineHarness m;
   const Status installed = m.Install(rows, reader.header()->meta.last, reader.header()->state_hash);
   ASSERT_TRUE(installed.ok()) << installed.message();
-  for (int life = 0; life < 2; ++life) {
+  for (int incarnation = 0; incarnation < 2; ++incarnation) {
     EXPECT_EQ(m->revision(), 7);
     EXPECT_EQ(m.Value("a"), "etcd's again");
     EXPECT_EQ(m.Value("/a"), "(none)") << "a znode is no key of etcd's";

@@ -32,7 +32,7 @@ struct Report {
   Status hash_failure;
   std::string build;                                     // its version of Quorate; empty for an etcd
   std::vector<std::pair<std::string, double>> reactors;  // and the share of the last second that each was busy
-  std::vector<server::health::Vitals> vitals;  // Its own first, then those of its peers. Empty if it gives none.
+  std::vector<server::health::HealthReport> vitals;  // Its own first, then those of its peers. Empty if it gives none.
 };
 
 // A member that refuses the caller's credentials, or their absence, has answered.
@@ -67,9 +67,9 @@ std::vector<std::pair<std::string, double>> AskReactors(const client::Endpoint& 
   return reactors;
 }
 
-std::vector<server::health::Vitals> AskVitals(const client::Endpoint& endpoint) {
+std::vector<server::health::HealthReport> AskVitals(const client::Endpoint& endpoint) {
   const std::string answer = HttpGet(endpoint, "/vitals").value_or("");
-  return server::health::DecodeVitals(HttpBody(answer)).value_or(std::vector<server::health::Vitals>());
+  return server::health::DecodeHealthReports(HttpBody(answer)).value_or(std::vector<server::health::HealthReport>());
 }
 
 Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& arguments) {
@@ -144,16 +144,16 @@ bool HashesAgree(const std::vector<Report>& reports) {
 // The members compare the whole state of every space among themselves. A quarantined member may not answer, but its
 // peers pass its report on.
 server::health::Findings Divergences(const std::vector<Report>& reports) {
-  std::map<ReplicaId, server::health::Vitals> by_member;
+  std::map<ReplicaId, server::health::HealthReport> by_member;
   for (const Report& report : reports) {
-    for (const server::health::Vitals& vitals : report.vitals) by_member.emplace(vitals.id, vitals);
+    for (const server::health::HealthReport& vitals : report.vitals) by_member.emplace(vitals.id, vitals);
     if (!report.vitals.empty()) by_member[report.vitals.front().id] = report.vitals.front();
   }
   server::health::Findings findings;
-  std::vector<server::health::Vitals> all;
+  std::vector<server::health::HealthReport> all;
   all.reserve(by_member.size());
   for (auto& [id, vitals] : by_member) all.push_back(std::move(vitals));
-  if (!all.empty()) server::health::CheckIntegrity(server::health::Picture(std::move(all)), &findings);
+  if (!all.empty()) server::health::CheckIntegrity(server::health::ClusterHealth(std::move(all)), &findings);
   return findings;
 }
 

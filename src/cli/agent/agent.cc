@@ -82,7 +82,7 @@ class Agent {
     manager.Watch(executor_);
     for (;; kept = reloads_.empty() ? Keep() : Reload()) {
       if (kept.code() == StatusCode::kAlreadyExists) return kept;
-      if (std::exchange(trouble_, kept.message()) != kept.message() && !kept.ok()) LogWarn(trouble_);
+      if (std::exchange(last_logged_error_, kept.message()) != kept.message() && !kept.ok()) LogWarn(last_logged_error_);
       executor_.RunUntil([this] { return stops_ || !reloads_.empty(); }, kNsPerSecond);
       if (stops_) break;
     }
@@ -143,7 +143,7 @@ class Agent {
   const AgentArguments& arguments_;
   AgentPlan plan_;
   bool adopted_ = false, stops_ = false, drained_ = false;
-  std::string trouble_;  // that was logged last
+  std::string last_logged_error_;  // that was logged last
   std::vector<Proxy::Answer> reloads_;
   env::AsioExecutor& executor_;
   net::Reactor reactor_;

@@ -12,7 +12,7 @@
 namespace quorate::cli {
 namespace {
 
-constexpr double kPatienceSeconds = 1;
+constexpr double kProbeTimeoutSeconds = 1;
 
 struct Word {
   std::string endpoint;
@@ -91,7 +91,7 @@ std::string ReportOnMembers(const std::vector<ConnectionArguments>& asked) {
       if (!seen.insert(endpoint.ToString()).second) continue;
       ConnectionArguments one = arguments;
       one.endpoints = endpoint.Url();
-      one.timeout_seconds = kPatienceSeconds;
+      one.timeout_seconds = kProbeTimeoutSeconds;
       answers.push_back(std::async(std::launch::async, Ask, std::move(one)));
     }
   }

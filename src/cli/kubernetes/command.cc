@@ -65,11 +65,11 @@ Status ServeInPod(const PodArguments& arguments) {
     const Result<Owner> owner = pod.volume.OwnerOf(Volume::kMember);
     if (!owner.ok()) return owner.status();
     RunningMember member(pod);
-    Steward steward(pod, *owner, member, termination);
-    std::thread beside([&steward] { steward.Run(); });
+    PodController controller(pod, *owner, member, termination);
+    std::thread beside([&controller] { controller.Run(); });
     Status ended = member.Run();
     beside.join();
-    if (!member.dismissed() && !steward.outdated()) return ended;
+    if (!member.dismissed() && !controller.outdated()) return ended;
     LogInfo(pod.config.name + " has left the cluster");
     if (member.dismissed()) RETURN_IF_ERROR(pod.volume.SetAside(Volume::kFormer));
   }

@@ -18,7 +18,7 @@ MembershipState ReadMembershipState(host::GroupHost& host, const std::set<Replic
   const consensus::Membership& membership = host.group().membership();
   MembershipState state;
   state.has_leader = static_cast<bool>(view.leader);
-  state.leads = view.leader == view.self && host.present().now() &&
+  state.leads = view.leader == view.self && host.catch_up_state().now() &&
                    host.machine().feature_level() >= coord::kMembersLevel && !host.machine().members().empty();
   state.changing = !membership.outgoing.empty();
   for (const server::Member& member : server::AddressesOf(host.backend().members()))
@@ -47,7 +47,7 @@ Status RunningMember::Run() {
   server::ServeConfig config = pod_.config;
   config.data_dir = pod_.volume.Path(Volume::kMember);
   server::NodeParts parts;
-  parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& linked) { OnChores(host, linked); };
+  parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& linked) { OnPeriodicTasks(host, linked); };
   parts.on_dismissed = [this] { dismissed_ = true; };
   Status ended = server::RunNode(config, std::move(parts));
   const std::lock_guard lock(mutex_);
@@ -56,7 +56,7 @@ Status RunningMember::Run() {
   return ended;
 }
 
-void RunningMember::OnChores(host::GroupHost& host, const std::set<ReplicaId>& linked) {
+void RunningMember::OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& linked) {
   std::unique_lock lock(mutex_);
   if (std::exchange(stop_, false)) std::raise(SIGINT);  // from here, where the node is sure to listen
   if (!state_) state_ = ReadMembershipState(host, linked);

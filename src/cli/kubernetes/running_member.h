@@ -33,7 +33,7 @@ class RunningMember {
   void Stop();
 
  private:
-  void OnChores(host::GroupHost& host, const std::set<ReplicaId>& linked);
+  void OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& linked);
   void Submit(host::GroupHost& host, const MemberChange& change);
 
   const Pod& pod_;

@@ -21,7 +21,7 @@ std::string ChangeInWords(const MemberChange& change, const PodNames& names) {
 
 }  // namespace
 
-void Steward::Run() {
+void PodController::Run() {
   Hindrance hindrance;
   while (const std::optional<MembershipState> state = member_.Look()) {
     const bool asked_before = termination_.asked();
@@ -38,7 +38,7 @@ void Steward::Run() {
 }
 
 // Who is scaled away ends by being removed: until then the others may need its vote.
-bool Steward::MayStop() {
+bool PodController::MayStop() {
   const Result<Scale> scale = pod_.api.ReadScale();
   if (!scale.ok()) {
     if (leaving_ || ++unanswered_ < kUnansweredMax) return false;
@@ -54,7 +54,7 @@ bool Steward::MayStop() {
   return true;
 }
 
-Status Steward::Tend(const MembershipState& state) {
+Status PodController::Tend(const MembershipState& state) {
   const Result<Record> record = pod_.api.ReadRecord();
   if (!record.ok()) return record.status();
   outdated_ = record->replaces.contains(owner_.cluster) || record->removed.contains(owner_.member);
@@ -82,7 +82,7 @@ Status Steward::Tend(const MembershipState& state) {
   return state.leads ? Resize(state, now, scale->replicas) : CheckMajority(state, now, scale->replicas);
 }
 
-Status Steward::Resize(const MembershipState& state, const Record& record, int replicas) {
+Status PodController::Resize(const MembershipState& state, const Record& record, int replicas) {
   Status refused;
   for (const MemberChange& change : PossibleChanges(state, pod_.names, replicas, record.pods)) {
     // The API server may have taken its time, and a change that timed out may have happened.
@@ -99,7 +99,7 @@ Status Steward::Resize(const MembershipState& state, const Record& record, int r
   return refused;
 }
 
-Status Steward::CheckMajority(const MembershipState& state, const Record& record, int replicas) const {
+Status PodController::CheckMajority(const MembershipState& state, const Record& record, int replicas) const {
   // In the middle of a removal only the record still has all whose votes count.
   const auto& members = state.Settled() || record.members.empty() ? state.members : record.members;
   std::size_t beyond = 0;

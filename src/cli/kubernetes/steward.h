@@ -13,9 +13,9 @@
 
 namespace quorate::cli::kubernetes {
 
-class Steward {
+class PodController {
  public:
-  Steward(const Pod& pod, Owner owner, RunningMember& member, Termination& termination)
+  PodController(const Pod& pod, Owner owner, RunningMember& member, Termination& termination)
       : pod_(pod), owner_(owner), member_(member), termination_(termination) {}
 
   // Until the member has ended, or was told to.

@@ -124,7 +124,7 @@ void Client::Core::EndAll() {
     finished_ = true;
   }
   TakeInbox();
-  client::GiveBackAll(*this);
+  client::ReleaseAllPrestarted(*this);
   for (const bool last : {false, true}) {
     for (const auto& operation : std::vector(operations_.begin(), operations_.end())) {
       if (!operation->parting() && (last || !operation->ends_last())) operation->End(Refusal());

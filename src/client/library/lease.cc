@@ -38,11 +38,11 @@ class LeaseRenewer final : public Client::Core::Operation {
     const auto left = since_ + ttl_ - asked;
     if (left <= std::chrono::nanoseconds::zero()) return Lose();
     client::Ask(core(), RenewLease{id_},
-                [self = shared_from_this(), this, asked](Reply<LeaseLife> life) {
+                [self = shared_from_this(), this, asked](Reply<LeaseLife> reply) {
                   if (ended()) return;
-                  if (!life.ok() || life->left.count() <= 0) return Lose();
+                  if (!reply.ok() || reply->left.count() <= 0) return Lose();
                   since_ = asked;
-                  ttl_ = life->left;
+                  ttl_ = reply->left;
                   RenewLater();
                 },
                 {.timeout = left});

@@ -30,7 +30,7 @@ Condition ToCondition(const txn::Guard& guard) {
   switch (guard.is) {
     case txn::Guard::Is::kAbsent:
       return Missing(guard.key);
-    case txn::Guard::Is::kPresent:
+    case txn::Guard::Is::kExists:
       return Exists(guard.key);
     case txn::Guard::Is::kUnchanged:
       return ModRevision(guard.key) == guard.revision;
@@ -149,7 +149,7 @@ Reply<txn::Entry> BeginAnew(Client::Core& core, const txn::BeginArguments& argum
 }
 
 // Nobody waits for it: what does not get through is aborted at its limit.
-void GiveBack(Client::Core& core, const std::vector<BegunAhead>& unused, bool parting) {
+void ReleasePrestarted(Client::Core& core, const std::vector<BegunAhead>& unused, bool parting) {
   for (const BegunAhead& one : unused) {
     BeginCall(
         core, {path::kTxn, true, parting}, EncodeAsked(txn::NeverUsed(one.id), nullptr), {kAheadMax, {}},
@@ -162,7 +162,7 @@ void LookAfterUnused(Client::Core& core) {
   timer->async_wait([&core, timer](const boost::system::error_code& error) {
     if (error) return;
     bool left = false;
-    GiveBack(core, core.ledger.TakeUnused(WallMs(), false, &left), false);
+    ReleasePrestarted(core, core.ledger.TakeUnused(WallMs(), false, &left), false);
     if (left) LookAfterUnused(core);
   });
 }
@@ -224,9 +224,9 @@ void KeepAhead(Client::Core& core, BegunAhead begun) {
   if (core.ledger.Keep(std::move(begun))) core.Perform([&core] { LookAfterUnused(core); });
 }
 
-void GiveBackAll(Client::Core& core) {
+void ReleaseAllPrestarted(Client::Core& core) {
   bool left = false;
-  GiveBack(core, core.ledger.TakeUnused(0, true, &left), true);
+  ReleasePrestarted(core, core.ledger.TakeUnused(0, true, &left), true);
 }
 
 Reply<txn::LedgerIdentity> Identify(Client::Core& core) {

@@ -101,7 +101,7 @@ Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments
 // For the next one. Where none follows soon it is taken back.
 void KeepAhead(Client::Core& core, BegunAhead begun);
 // The client ends: on the loop.
-void GiveBackAll(Client::Core& core);
+void ReleaseAllPrestarted(Client::Core& core);
 Reply<std::vector<txn::Entry>> ReadEntries(Client::Core& core, const std::string& id);
 
 }  // namespace quorate::client

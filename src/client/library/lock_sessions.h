@@ -37,7 +37,7 @@ class LockSessions {
     idle_.erase(found);
     return taken;
   }
-  void GiveBack(const LockSession& session) { idle_.push_back(session); }
+  void Return(const LockSession& session) { idle_.push_back(session); }
 
   std::size_t tickets = 0;  // that wait or hold
 

@@ -42,7 +42,7 @@ Members::Members(net::Reactor& reactor, std::vector<Endpoint> endpoints, const q
       endpoints_(std::move(endpoints)),
       user_(options.user),
       password_(options.password),
-      patience_ns_(static_cast<std::uint64_t>(std::max<std::int64_t>(options.connect_timeout.count(), 1))),
+      timeout_ns_(static_cast<std::uint64_t>(std::max<std::int64_t>(options.connect_timeout.count(), 1))),
       signed_in_(user_.empty()),
       pause_(reactor.context()),
       look_(reactor.context()) {}
@@ -67,9 +67,9 @@ net::ClientCall* Members::Start(std::string_view path, std::string message, net:
     if (call != nullptr) call->Send(std::move(message));
   } else {
     call = channel_->Unary(path, std::move(message), handler, timeout_ns, &metadata);
-    if (!std::exchange(asked_, true)) LookIn(patience_ns_);
+    if (!std::exchange(asked_, true)) LookIn(timeout_ns_);
   }
-  if (!looking_) LookIn(patience_ns_ * kQuietLookFactor);
+  if (!looking_) LookIn(timeout_ns_ * kQuietLookFactor);
   if (call == nullptr) Leave(link_);  // it takes no more calls
   return call;
 }
@@ -92,7 +92,7 @@ void Members::Connect() {
   const Endpoint& to = endpoints_[at_];
   const std::uint64_t link = ++link_;
   net::ChannelOptions options;
-  options.connect_timeout_ns = patience_ns_;
+  options.connect_timeout_ns = timeout_ns_;
   channel_ = std::make_unique<net::GrpcChannel>(
       reactor_, options, [this, link](net::ChannelState state, const Status& why) { OnState(link, state, why); });
   channel_->Connect(to.host, to.port, to.tls, to.space);
@@ -116,7 +116,7 @@ void Members::OnState(std::uint64_t link, net::ChannelState state, const Status&
 void Members::Leave(std::uint64_t link) {
   if (link != link_ || channel_ == nullptr) return;
   left_.push_back(std::move(channel_));  // not ended here: this may be one of its calls
-  if (!looking_) LookIn(patience_ns_);
+  if (!looking_) LookIn(timeout_ns_);
   at_ = (at_ + 1) % endpoints_.size();
   ++failures_;
   if (failures_ % endpoints_.size() != 0) return Connect();
@@ -137,7 +137,7 @@ void Members::Suspect(std::uint64_t link) {
     if (end.code() == StatusCode::kDeadlineExceeded) channel->Close();
     last_probes_.erase(probe);
   });
-  if (channel_->Unary(path::kRange, ProbeRequest(), probe->get(), patience_ns_, &metadata_) == nullptr) {
+  if (channel_->Unary(path::kRange, ProbeRequest(), probe->get(), timeout_ns_, &metadata_) == nullptr) {
     last_probes_.erase(probe);
   }
   Leave(link);
@@ -147,7 +147,7 @@ void Members::SignIn() {
   if (sign_in_ != nullptr) return;
   sign_in_ = std::make_unique<Question>(
       [this, link = link_](const Status& end, std::string_view answer) { OnSignedIn(link, end, answer); });
-  if (channel_->Unary(path::kAuthenticate, EncodeSignIn(user_, password_), sign_in_.get(), patience_ns_) == nullptr) {
+  if (channel_->Unary(path::kAuthenticate, EncodeSignIn(user_, password_), sign_in_.get(), timeout_ns_) == nullptr) {
     sign_in_ = nullptr;  // the connection is about to end
   }
 }
@@ -214,11 +214,11 @@ void Members::Look() {
       silent_ = end.code() == StatusCode::kDeadlineExceeded && link == link_;
       if (silent_) LookIn(0);
     });
-    if (channel_->Unary(path::kRange, ProbeRequest(), probe_.get(), patience_ns_, &metadata_) == nullptr)
+    if (channel_->Unary(path::kRange, ProbeRequest(), probe_.get(), timeout_ns_, &metadata_) == nullptr)
       probe_ = nullptr;
   }
   const bool asked = std::exchange(asked_, false);
-  if (busy || !left_.empty()) LookIn(asked ? patience_ns_ : patience_ns_ * kQuietLookFactor);
+  if (busy || !left_.empty()) LookIn(asked ? timeout_ns_ : timeout_ns_ * kQuietLookFactor);
 }
 
 }  // namespace quorate::client

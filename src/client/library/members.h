@@ -81,7 +81,7 @@ class Members {
   const std::vector<Endpoint> endpoints_;
   const std::string user_;
   const std::string password_;
-  const std::uint64_t patience_ns_;
+  const std::uint64_t timeout_ns_;
   std::size_t at_ = 0;        // in endpoints_
   std::size_t failures_ = 0;  // members in a row that did not help
   Status failure_;

@@ -47,10 +47,10 @@ void Grant::Impl::OnBegin() {
 void Grant::Impl::OpenSession() {
   // Repeatable: a lease too many runs out.
   client::AskAs(core(), {client::path::kLeaseGrant, true}, GrantLease{what_.options.ttl},
-                [self = shared_from_this(), this, sent = client::BootTime()](const Reply<LeaseLife>& life) {
+                [self = shared_from_this(), this, sent = client::BootTime()](const Reply<LeaseLife>& lease_reply) {
                   if (ended()) return;
-                  if (!life.ok()) return End(life.error());
-                  const client::LockSession session{life->lease, 0, what_.options.ttl, sent};
+                  if (!lease_reply.ok()) return End(lease_reply.error());
+                  const client::LockSession session{lease_reply->lease, 0, what_.options.ttl, sent};
                   // Finding a member may have used up its time; now there is one.
                   if (client::BootTime() >= session.doubt_at() && !std::exchange(reopened_, true)) return OpenSession();
                   Enter(session);
@@ -88,7 +88,7 @@ void Grant::Impl::Listen() {
 
 void Grant::Impl::OnAnswer(const Reply<client::TicketSeen>& seen) {
   if (!seen.ok()) {
-    if (seen.error().code == ErrorCode::kAlreadyExists) GiveSessionBack();
+    if (seen.error().code == ErrorCode::kAlreadyExists) ReturnSession();
     return End(seen.error());
   }
   ticket_ = seen->ticket;
@@ -144,9 +144,9 @@ void Grant::Impl::Renew() {
   // The acquire of one who waits may not have arrived yet, so there is no ticket to name.
   if (granted()) return client::AskAs(core(), {client::path::kLocksRenew, true}, named(), answered, {session_.ttl});
   client::Ask(core(), RenewLease{session_.lease},
-              [answered](Reply<LeaseLife> life) {
-                if (life.ok() && life->left.count() <= 0) life = Error{ErrorCode::kNotFound, "its session has ended"};
-                answered(life);
+              [answered](Reply<LeaseLife> lease_reply) {
+                if (lease_reply.ok() && lease_reply->left.count() <= 0) lease_reply = Error{ErrorCode::kNotFound, "its session has ended"};
+                answered(lease_reply);
               },
               {session_.ttl});
 }
@@ -183,8 +183,8 @@ void Grant::Impl::SendRelease(Callback<Done> then) {
   client::AskAs(core(), {client::path::kLocksRelease, true, true}, named(), std::move(then));
 }
 
-void Grant::Impl::GiveSessionBack() {
-  if (!over_.exchange(true)) core().lock_sessions.GiveBack(session_);
+void Grant::Impl::ReturnSession() {
+  if (!over_.exchange(true)) core().lock_sessions.Return(session_);
 }
 
 Reply<Done> Grant::Impl::Release() {
@@ -196,7 +196,7 @@ Reply<Done> Grant::Impl::Release() {
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
   auto answer = promise->get_future();
   SendRelease([self = shared_from_this(), this, promise](Reply<Done> done) {
-    if (done.ok()) GiveSessionBack();
+    if (done.ok()) ReturnSession();
     promise->set_value(std::move(done));
   });
   return core().on_loop() ? Done{} : answer.get();

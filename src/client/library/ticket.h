@@ -34,7 +34,7 @@ class Grant::Impl final : public Client::Core::Operation {
   void OnBegin() override;
   void OnEnd(const Error* why) override;
   void OpenSession();
-  void GiveSessionBack();
+  void ReturnSession();
   void Enter(const client::LockSession& session);
   void Listen();  // for the grant, then for the end
   void OnAnswer(const Reply<client::TicketSeen>& seen);

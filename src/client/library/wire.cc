@@ -197,12 +197,12 @@ bool Decode(std::string_view bytes, Done* done) {
 }
 
 // LeaseGrantResponse, LeaseKeepAliveResponse and LeaseTimeToLiveResponse agree in the fields that they share.
-bool Decode(std::string_view bytes, LeaseLife* life) {
-  return ForEachField(bytes, [life](const Field& field) {
-    if (field.number == 2) life->lease = field.value;
-    if (field.number == 3) life->left = std::chrono::seconds(field.value);
-    if (field.number == 4) life->granted = std::chrono::seconds(field.value);
-    if (field.number == 5) life->keys.emplace_back(field.bytes);
+bool Decode(std::string_view bytes, LeaseLife* lease) {
+  return ForEachField(bytes, [lease](const Field& field) {
+    if (field.number == 2) lease->lease = field.value;
+    if (field.number == 3) lease->left = std::chrono::seconds(field.value);
+    if (field.number == 4) lease->granted = std::chrono::seconds(field.value);
+    if (field.number == 5) lease->keys.emplace_back(field.bytes);
     return true;
   });
 }

@@ -43,7 +43,7 @@ bool Decode(std::string_view bytes, Written* written);
 bool Decode(std::string_view bytes, Deleted* deleted);
 bool Decode(std::string_view bytes, Committed* committed);
 bool Decode(std::string_view bytes, Done* done);
-bool Decode(std::string_view bytes, LeaseLife* life);
+bool Decode(std::string_view bytes, LeaseLife* lease);
 bool Decode(std::string_view bytes, WatchNews* news);
 // Of any answer: the cluster that it comes from.
 bool DecodeCluster(std::string_view bytes, std::uint64_t* cluster);

@@ -86,9 +86,9 @@ void Transaction::Wind(const Check& check) {
   const std::string key = KeyOf(check);
   Arm(Timed::kCheck, key, check.definition.ttl_ns);
   const bool failing = check.status == kCritical && !check.service_id.empty();
-  const std::uint64_t patience_ns = failing ? check.definition.deregister_after_ns : 0;
+  const std::uint64_t deregister_after_ns = failing ? check.definition.deregister_after_ns : 0;
   const bool runs = store_.Find<Timer>(TimerOf(Timed::kCriticalService, key)) != nullptr;
-  if (runs != (patience_ns != 0)) Arm(Timed::kCriticalService, key, patience_ns);
+  if (runs != (deregister_after_ns != 0)) Arm(Timed::kCriticalService, key, deregister_after_ns);
 }
 
 Status Transaction::RunOwn(Verb verb, Check check) {
@@ -178,8 +178,8 @@ Status Transaction::Set(Token token) {
 
 // The port refuses it by the calendar; this only tidies up, and never earlier.
 void Transaction::Wind(const Token& token) {
-  const auto life_ns = static_cast<std::uint64_t>(token.expires_ns) - static_cast<std::uint64_t>(token.created_ns);
-  Arm(Timed::kToken, KeyOf(token), token.expires_ns == 0 ? 0 : life_ns);
+  const auto ttl_ns = static_cast<std::uint64_t>(token.expires_ns) - static_cast<std::uint64_t>(token.created_ns);
+  Arm(Timed::kToken, KeyOf(token), token.expires_ns == 0 ? 0 : ttl_ns);
 }
 
 Status Transaction::Set(Note note) {

@@ -14,7 +14,7 @@
 
 namespace quorate::coord {
 
-class LockChores {
+class LockPeriodicTasks {
  public:
   static constexpr std::uint64_t kSearchEveryNs = 250'000'000;
   static constexpr std::uint64_t kPausePerTicketNs = 20'000;  // so that searching takes a few per cent at most

@@ -16,7 +16,7 @@ struct MachineWithZooKeeperSession : MachineHarness {
   CommandOutcome Acquire(std::int64_t session) {
     return Apply(AcquireLock{.lock = "lock", .owner = "o", .session = session, .mode = LockMode::kShared});
   }
-  bool SessionLives() { return machine().LastSequence(SessionId(kZooKeeperId)).has_value(); }
+  bool SessionExists() { return machine().LastSequence(SessionId(kZooKeeperId)).has_value(); }
 };
 
 TEST(SessionOwnershipTest, TheEtcdAndLockApisTreatAZooKeeperSessionAsMissing) {
@@ -36,7 +36,7 @@ TEST(SessionOwnershipTest, TheEtcdAndLockApisTreatAZooKeeperSessionAsMissing) {
   const std::uint64_t hash = m->StateHash();
   m.Apply(ReleaseLock{{"lock", kZooKeeperId, 0, /*call=*/1}});
   EXPECT_EQ(m->StateHash(), hash);
-  EXPECT_TRUE(m.SessionLives());
+  EXPECT_TRUE(m.SessionExists());
 }
 
 TEST(SessionOwnershipTest, LeasesAndTheSessionsOfLocksStayUsable) {
@@ -59,7 +59,7 @@ TEST(SessionOwnershipTest, ATicketFromALowerLevelCannotKeepTheSessionAliveAfterT
   EXPECT_FALSE(m.Apply(renew).status.ok());
   m.time_ns = 11 * kSecond;
   m.Apply(ExpireRequest{{kZooKeeperId}});
-  EXPECT_FALSE(m.SessionLives());
+  EXPECT_FALSE(m.SessionExists());
   EXPECT_EQ(m.Value("k"), "(none)");
 }
 

@@ -18,7 +18,7 @@ inline constexpr auto kFields<across::Move> =
 template <>
 inline constexpr auto kFields<across::AttemptSpec> = std::tuple(
     &across::AttemptSpec::attempt, &across::AttemptSpec::mode, &across::AttemptSpec::groups, &across::AttemptSpec::id, &across::AttemptSpec::made_ms,
-    &across::AttemptSpec::digest, &across::AttemptSpec::patient, &across::AttemptSpec::compares_failed);
+    &across::AttemptSpec::digest, &across::AttemptSpec::may_wait, &across::AttemptSpec::compares_failed);
 template <>
 inline constexpr auto kFields<across::BranchAnswer> =
     std::tuple(&across::BranchAnswer::code, &across::BranchAnswer::refusal, &across::BranchAnswer::responses);

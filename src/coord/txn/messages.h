@@ -40,7 +40,7 @@ struct AttemptSpec {
   std::string id = {};               // the client's
   std::uint64_t made_ms = 0;         // of the id; 0: no outcome is kept
   std::uint64_t digest = 0;          // of all parts
-  bool patient = false;              // it waits for held keys, since it holds none in later spaces
+  bool may_wait = false;              // it waits for held keys, since it holds none in later spaces
   bool compares_failed = false;      // in an earlier space
 };
 

@@ -87,7 +87,7 @@ Status Participant::AdmitPart(const AttemptSpec& spec, const IntentLocks& needs)
   if (const auto gate = reservations_.ClosedGate(); gate && !QUORATE_BUG(across_gate_lets_through)) {
     // In a later space it would hold what the backup is waiting for.
     const GroupId first = spec.groups[FirstPlaceOf(spec, state_.level.now() >= kDefaultLastLevel)];
-    if (spec.patient && first == state_.admission.group()) obstacle_ = gate;
+    if (spec.may_wait && first == state_.admission.group()) obstacle_ = gate;
     return errors::Blocked("transactions across spaces wait for a backup to begin");
   }
   const std::vector<AttemptId> holders = intents_.lock_index().AtOddsWith(needs);
@@ -96,7 +96,7 @@ Status Participant::AdmitPart(const AttemptSpec& spec, const IntentLocks& needs)
     DropReservationOf(spec);
     return {};
   }
-  if (spec.patient) {
+  if (spec.may_wait) {
     reservations_.Stake(ReservationNameOf(spec), needs, now_ns());
     obstacle_ = earlier ? *earlier : holders.back();
   }

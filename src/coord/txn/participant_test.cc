@@ -173,7 +173,7 @@ TEST_F(ParticipantTest, AGateStopsOnlyPreparesAndSaysWhenItHasOpenedByItself) {
 TEST_F(ParticipantTest, OnlyTheSpaceThatIsAcquiredFirstLetsAPartWaitAtTheGate) {
   Do(SetGate{7, 1'000});
   AttemptSpec spec = MakeSpec(1);  // This machine is `default`.
-  spec.patient = true;
+  spec.may_wait = true;
   const auto waits = [&] {
     const CommandOutcome outcome = Do(PartOf(spec, {}));
     EXPECT_EQ(ReasonOf(outcome.status), Reason::kHeld);

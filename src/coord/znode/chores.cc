@@ -18,13 +18,13 @@ bool IsOver(const ZnodeTree& tree, std::string_view path, std::uint64_t now_ns) 
   return node->lifetime == Lifetime::kTtl && now_ns / kNsPerMs > node->written_ms + node->ttl_ms;
 }
 
-void ZnodeChores::Reset(std::uint64_t monotonic_ns) {
+void ZnodePeriodicTasks::Reset(std::uint64_t monotonic_ns) {
   leads_since_ns_.reset();
   reprieved_ = false;
   next_round_ns_ = monotonic_ns + reap_every_ns_;
 }
 
-std::vector<Command> ZnodeChores::Reprieve(const ZnodeTree& tree, const Sessions& sessions, std::uint64_t now_ns) {
+std::vector<Command> ZnodePeriodicTasks::Reprieve(const ZnodeTree& tree, const Sessions& sessions, std::uint64_t now_ns) {
   std::vector<Command> renewals;
   if (reprieved_) return renewals;
   leads_since_ns_ = leads_since_ns_.value_or(now_ns);
@@ -40,7 +40,7 @@ std::vector<Command> ZnodeChores::Reprieve(const ZnodeTree& tree, const Sessions
   return renewals;
 }
 
-void ZnodeChores::AddDue(const ZnodeTree& tree, std::uint64_t now_ns, std::uint64_t monotonic_ns,
+void ZnodePeriodicTasks::AddDue(const ZnodeTree& tree, std::uint64_t now_ns, std::uint64_t monotonic_ns,
                          std::vector<Command>* due) {
   if (monotonic_ns < next_round_ns_) return;
   ReapZnodes reap;

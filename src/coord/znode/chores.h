@@ -19,9 +19,9 @@ namespace quorate::coord {
 // Whether it is a container or TTL node whose time has come. `now_ns` is cluster time.
 bool IsOver(const ZnodeTree& tree, std::string_view path, std::uint64_t now_ns);
 
-class ZnodeChores {
+class ZnodePeriodicTasks {
  public:
-  explicit ZnodeChores(std::uint64_t reap_every_ns) : reap_every_ns_(reap_every_ns) {}
+  explicit ZnodePeriodicTasks(std::uint64_t reap_every_ns) : reap_every_ns_(reap_every_ns) {}
 
   void Reset(std::uint64_t monotonic_ns);  // leadership began
   // Until every session has been renewed since; no expiry is asked for meanwhile.

@@ -62,7 +62,7 @@ struct Znodes : MachineHarness {
     leadership.role = consensus::Role::kLeader;
     machine().OnLeadership(leadership, time_ns);
   }
-  void DoChoresAt(std::uint64_t seconds) {
+  void RunPeriodicTasksAt(std::uint64_t seconds) {
     time_ns = seconds * kSecond;
     for (Command& command : machine().Due(time_ns)) Apply(std::move(command.body));
   }
@@ -108,10 +108,10 @@ TEST(ZnodesTest, ANewLeaderGivesEachSessionAWholeTimeOut) {
   znodes.Write({Creation("/e", Lifetime::kEphemeral)});
   znodes.Lead();
   EXPECT_EQ(znodes->Due(10 * kSecond).size(), 1U) << "which is lost";
-  znodes.DoChoresAt(11);
-  znodes.DoChoresAt(20);
+  znodes.RunPeriodicTasksAt(11);
+  znodes.RunPeriodicTasksAt(20);
   EXPECT_EQ(znodes.Paths(), "/e ");
-  znodes.DoChoresAt(21);
+  znodes.RunPeriodicTasksAt(21);
   EXPECT_EQ(znodes.Paths(), "");
   EXPECT_TRUE(znodes.tree().sessions().empty());
 }
@@ -127,7 +127,7 @@ TEST(ZnodesTest, OnlyWhatIsOverIsReapedAlsoWhenNoSessionIsLeft) {
   znodes.time_ns = 58 * kSecond;
   znodes.Write({{.type = OpType::kSetData, .path = "/written"}});
   znodes.Apply(CloseSessionRequest{kOwner});
-  znodes.DoChoresAt(61);
+  znodes.RunPeriodicTasksAt(61);
   EXPECT_EQ(znodes.Paths(), "/unused /written ");
 }
 

@@ -134,7 +134,7 @@ std::optional<PeerRejection> CheckPeerHello(const PeerHello& mine, const PeerHel
       return std::nullopt;
     case PeerVerdict::kOver:
       return PeerRejection::kStaleIncarnation;
-    case PeerVerdict::kSetBack:
+    case PeerVerdict::kRolledBack:
       return PeerRejection::kSetBack;
   }
   return std::nullopt;

@@ -567,7 +567,7 @@ void TcpTransport::Impl::OnHello(Session& session, const PeerFrame& frame) {
   const auto seen = [this](ReplicaId member) { return SeenOf(member); };
   if (auto reason = CheckPeerHello(MyHello(nullptr), *hello, seen)) {
     // It was removed because it was set back: another may have seen to that before it could be told.
-    const bool set_back = reason == PeerRejection::kRemoved && hello->found && memory_.of(hello->sender).set_back;
+    const bool set_back = reason == PeerRejection::kRemoved && hello->found && memory_.of(hello->sender).rolled_back;
     if (set_back) reason = PeerRejection::kSetBack;
     if (reason == PeerRejection::kSetBack) reason = OnSetBack(*hello);
     if (reason == PeerRejection::kStaleIncarnation && hello->found) session.late = hello->sender;

@@ -531,7 +531,7 @@ TEST_F(TcpTransportTest, WhoWasSetBackIsTold) {
     OpenPair(a, b, one, two);
     EXPECT_TRUE(Until([&] { return told; }));
     EXPECT_EQ(a.recorder.ups + b.recorder.ups, 0);
-    EXPECT_TRUE(remembered.of(ReplicaId(2)).set_back);
+    EXPECT_TRUE(remembered.of(ReplicaId(2)).rolled_back);
   }
 }
 

@@ -91,7 +91,7 @@ void Api::Tick() {
   if (group_.view().leader) {
     leader_seen_ns_ = group_.clock.MonotonicNs();
     told_cut_off_ = false;
-    roster_.Mend();
+    roster_.Reconcile();
   } else if (cut_off() && !std::exchange(told_cut_off_, true)) {
     waits_.WakeAll();
   }

@@ -88,10 +88,10 @@ class TestApi {
   host::GroupBackend backend{WithoutQuota(),
                              member.group,
                              *member.machine,
-                             member.present,
+                             member.catch_up_state,
                              member.executor,
                              member.clock,
-                             member.hooks.troubles,
+                             member.hooks.problems,
                              member.guards,
                              member.downloads};
   SteppingClock clock;

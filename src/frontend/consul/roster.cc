@@ -87,15 +87,15 @@ void Roster::AddOthers(const std::vector<Member>& members, Operations* missing) 
 
 void Roster::WhenEnrolled(std::function<void(const Status&)> then) {
   waiting_.push_back(std::move(then));
-  Mend();
+  Reconcile();
 }
 
-void Roster::Mend() {
+void Roster::Reconcile() {
   constexpr int kAttempts = 3;  // members that begin together all bring the master token
-  if (!std::exchange(mending_, true)) Mend(kAttempts);
+  if (!std::exchange(mending_, true)) Reconcile(kAttempts);
 }
 
-void Roster::Mend(int attempts) {
+void Roster::Reconcile(int attempts) {
   const std::vector<Member> members = group_.members();
   const Group::View view = group_.view();
   Operations missing;
@@ -106,7 +106,7 @@ void Roster::Mend(int attempts) {
   if (missing.empty() || attempts == 0) return End({});
   // It adds next to nothing, and a member over its quota must serve those who delete.
   group_.Write({CommandOf(missing).operations, 0}, {}, 1, [this, attempts](const Result<Outcome>& outcome) {
-    outcome.ok() ? Mend(attempts - 1) : End(outcome.status());
+    outcome.ok() ? Reconcile(attempts - 1) : End(outcome.status());
   });
 }
 

@@ -22,11 +22,11 @@ class Roster {
   Roster(const Options& options, Group& group) : options_(options), group_(group) {}
 
   bool enrolled() const { return enrolled_; }  // all was there once, since the start
-  void Mend();                                 // proposes what is missing
+  void Reconcile();                                 // proposes what is missing
   void WhenEnrolled(std::function<void(const Status&)> then);
 
  private:
-  void Mend(int attempts);
+  void Reconcile(int attempts);
   void End(const Status& status);
   void AddOwn(const std::vector<Member>& members, Operations* missing) const;
   void AddAcls(Operations* missing) const;

@@ -20,7 +20,7 @@ constexpr std::size_t kBufferKeptBytes = 512;
 constexpr std::size_t kQueuedMax = 1'024;
 constexpr std::size_t kQueuedReadsMax = 64;            // they are answered however full the output is
 constexpr std::uint64_t kQueuedBytes = 512;            // a request, besides its body
-constexpr std::uint64_t kPatienceNs = 10'000'000'000;  // for a handshake, and for the last answers to be taken
+constexpr std::uint64_t kUnattachedTimeoutNs = 10'000'000'000;  // for a handshake, and for the last answers to be taken
 constexpr std::size_t kReplyCodeAt = 16;               // behind length, xid and zxid
 constexpr std::int32_t kSyncConnected = 3;
 constexpr std::size_t kSpareOutputBytesMax = 4 << 20;
@@ -374,7 +374,7 @@ void Connection::Drop() {
 }
 
 bool Connection::IsOverdue(std::uint64_t now_ns) const {
-  return !attached_ && now_ns > heard_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kPatienceNs);
+  return !attached_ && now_ns > heard_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kUnattachedTimeoutNs);
 }
 
 }  // namespace quorate::frontend::zookeeper

@@ -13,19 +13,19 @@ constexpr std::uint32_t kTableLevel = 2;  // from this feature level on there is
 }  // namespace
 
 PeerTable::PeerTable(ReplicaId self, MemberList told, const replica::Group& group, const coord::Machine& machine,
-                     const Present& present, env::Executor& executor, Sinks sinks)
+                     const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks)
     : self_(self),
       told_(std::move(told)),
       group_(group),
       machine_(machine),
-      present_(present),
+      catch_up_state_(catch_up_state),
       executor_(executor),
       sinks_(std::move(sinks)) {
   for (const coord::MemberInfo& member : told_) known_[member.id] = member;
 }
 
 bool PeerTable::IsDue() const {
-  return present_.now() && (followed_ != machine_.member_changes() || followed_membership_ != group_.membership());
+  return catch_up_state_.now() && (followed_ != machine_.member_changes() || followed_membership_ != group_.membership());
 }
 
 void PeerTable::OnApplied() {

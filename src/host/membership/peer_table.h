@@ -31,7 +31,7 @@ class PeerTable {
   };
   // `told`: who the members are, this one too, as the data directory has it; they count while the table does not say.
   PeerTable(ReplicaId self, MemberList told, const replica::Group& group, const coord::Machine& machine,
-            const Present& present, env::Executor& executor, Sinks sinks);
+            const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks);
 
   void OnApplied();  // and when the table has come to the present
 
@@ -43,7 +43,7 @@ class PeerTable {
   const MemberList told_;
   const replica::Group& group_;
   const coord::Machine& machine_;
-  const Present& present_;
+  const CatchUpState& catch_up_state_;
   env::Executor& executor_;
   const Sinks sinks_;
   std::map<ReplicaId, coord::MemberInfo> known_;  // all that were ever followed in this life

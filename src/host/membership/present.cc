@@ -8,20 +8,20 @@ constexpr std::uint64_t kNever = ~std::uint64_t{0};
 
 }  // namespace
 
-Present::Present(replica::Group& group, std::function<void()> reached) : group_(group), reached_(std::move(reached)) {}
+CatchUpState::CatchUpState(replica::Group& group, std::function<void()> reached) : group_(group), reached_(std::move(reached)) {}
 
-std::optional<Present::Met> Present::Leader() const {
+std::optional<CatchUpState::Met> CatchUpState::Leader() const {
   const consensus::Leadership leadership = group_.leadership();
   if (!leadership.leader) return std::nullopt;
   return Met(*leadership.leader, leadership.ballot);
 }
 
-bool Present::now() const {
+bool CatchUpState::now() const {
   return passed_ && passed_ == Leader();
 }
 
 // What one barrier shows stays true under the next leader; but who was without one for a while has missed something.
-void Present::Look() {
+void CatchUpState::Look() {
   const std::optional<Met> leader = Leader();
   if (!leader) passed_.reset();
   if (!leader || asking_ || passed_ == leader) return;

@@ -22,10 +22,10 @@
 
 namespace quorate::members {
 
-class Present {
+class CatchUpState {
  public:
   // `reached`: now() has become true.
-  Present(replica::Group& group, std::function<void()> reached);
+  CatchUpState(replica::Group& group, std::function<void()> reached);
 
   bool now() const;
   // Whether they ever were of the present in this life: they are newer then than what it was told at its start.

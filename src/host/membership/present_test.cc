@@ -7,64 +7,64 @@
 namespace quorate::members {
 namespace {
 
-class PresentTest : public testing::Test {
+class CatchUpStateTest : public testing::Test {
  protected:
   FakeGroup group_;
   int reached_ = 0;
-  Present present_{group_, [this] { ++reached_; }};
+  CatchUpState catch_up_state_{group_, [this] { ++reached_; }};
 };
 
-TEST_F(PresentTest, ItIsReachedByABarrierUnderTheLeaderThatIsKnown) {
-  present_.Look();
+TEST_F(CatchUpStateTest, ItIsReachedByABarrierUnderTheLeaderThatIsKnown) {
+  catch_up_state_.Look();
   EXPECT_TRUE(group_.barriers.empty()) << "there is nobody to ask";
   group_.Lead(2, 1);
-  present_.Look();
-  present_.Look();
+  catch_up_state_.Look();
+  catch_up_state_.Look();
   EXPECT_EQ(group_.barriers.size(), 1u) << "one at a time, however much there is to execute";
-  EXPECT_FALSE(present_.now());
+  EXPECT_FALSE(catch_up_state_.now());
   group_.Answer(Fate::kApplied);
-  EXPECT_TRUE(present_.now());
+  EXPECT_TRUE(catch_up_state_.now());
   EXPECT_EQ(reached_, 1);
-  present_.Look();
+  catch_up_state_.Look();
   EXPECT_TRUE(group_.barriers.empty()) << "once is enough under one leader";
 }
 
-TEST_F(PresentTest, ANewLeaderIsAskedAnew) {
+TEST_F(CatchUpStateTest, ANewLeaderIsAskedAnew) {
   group_.Lead(2, 1);
-  present_.Look();
+  catch_up_state_.Look();
   group_.Lead(3, 2);
   group_.Answer(Fate::kApplied);
-  EXPECT_FALSE(present_.now()) << "the former leader may not have known the latest";
-  EXPECT_TRUE(present_.once());
+  EXPECT_FALSE(catch_up_state_.now()) << "the former leader may not have known the latest";
+  EXPECT_TRUE(catch_up_state_.once());
   EXPECT_EQ(reached_, 0);
-  present_.Look();
+  catch_up_state_.Look();
   group_.Answer(Fate::kApplied);
-  EXPECT_TRUE(present_.now());
+  EXPECT_TRUE(catch_up_state_.now());
 }
 
-TEST_F(PresentTest, WhoWasWithoutALeaderForAWhileMayHaveMissedSomething) {
+TEST_F(CatchUpStateTest, WhoWasWithoutALeaderForAWhileMayHaveMissedSomething) {
   group_.Lead(2, 1);
-  present_.Look();
+  catch_up_state_.Look();
   group_.Answer(Fate::kApplied);
   group_.Lead(0, 1);
-  EXPECT_FALSE(present_.now());
-  present_.Look();
+  EXPECT_FALSE(catch_up_state_.now());
+  catch_up_state_.Look();
   group_.Lead(2, 1);
-  EXPECT_FALSE(present_.now()) << "the same leader, after a cut";
-  present_.Look();
+  EXPECT_FALSE(catch_up_state_.now()) << "the same leader, after a cut";
+  catch_up_state_.Look();
   group_.Answer(Fate::kApplied);
-  EXPECT_TRUE(present_.now());
+  EXPECT_TRUE(catch_up_state_.now());
 }
 
-TEST_F(PresentTest, WhileASnapshotIsLoadedItAsksAgain) {
+TEST_F(CatchUpStateTest, WhileASnapshotIsLoadedItAsksAgain) {
   group_.Lead(2, 1);
-  present_.Look();
+  catch_up_state_.Look();
   group_.Answer(Fate::kNotReady);
-  EXPECT_FALSE(present_.now());
-  EXPECT_FALSE(present_.once());
-  present_.Look();
+  EXPECT_FALSE(catch_up_state_.now());
+  EXPECT_FALSE(catch_up_state_.once());
+  catch_up_state_.Look();
   group_.Answer(Fate::kApplied);
-  EXPECT_TRUE(present_.now());
+  EXPECT_TRUE(catch_up_state_.now());
 }
 
 }  // namespace

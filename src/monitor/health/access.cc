@@ -195,7 +195,7 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
     if ((grant.protects & all_exposed & ~grant.exposes) != 0) AddOnce(port.title, &protecting);
     if ((grant.exposes & all_protected) == 0) continue;
     AddOnce(port.title, &exposing);
-    if (std::ranges::count(finding.mend, grant.fix.text, &Remedy::text) == 0) finding.mend.push_back(grant.fix);
+    if (std::ranges::count(finding.fixes, grant.fix.text, &Remedy::text) == 0) finding.fixes.push_back(grant.fix);
   }
   std::string state =
       (all_exposed & kAllAssets) != 0 ? "open to anyone who can connect" : "the client ports are protected";

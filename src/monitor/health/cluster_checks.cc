@@ -15,22 +15,22 @@ constexpr std::int64_t kInDoubtSeconds = 60;
 constexpr std::int64_t kClocksApartMs = 1'000;
 constexpr std::int64_t kSettledSeconds = 10;  // a new cluster has its feature level by then
 
-std::int64_t Greatest(const Picture& picture, std::int64_t Vitals::*field) {
+std::int64_t Greatest(const ClusterHealth& cluster, std::int64_t HealthReport::*field) {
   std::int64_t most = 0;
-  for (const Vitals& member : picture.heard()) most = std::max(most, member.*field);
+  for (const HealthReport& member : cluster.heard()) most = std::max(most, member.*field);
   return most;
 }
 
-Remedy CompactRemedy(const Vitals& of) {
+Remedy CompactRemedy(const HealthReport& of) {
   return {Say("Forget old revisions (", SayBytes(of.size_bytes - of.in_use_bytes),
               "); watchers that are behind then read anew"),
           Say("quorate compact ", of.revision)};
 }
 
-void CheckData(const Picture& picture, Findings* out) {
-  const Vitals& best = picture.best();
+void CheckData(const ClusterHealth& cluster, Findings* out) {
+  const HealthReport& best = cluster.best();
   std::int64_t quota = 0;  // each member has its own, and the smallest raises the alarm for all
-  for (const Vitals& member : picture.heard()) {
+  for (const HealthReport& member : cluster.heard()) {
     if (member.quota_bytes > 0 && (quota == 0 || member.quota_bytes < quota)) quota = member.quota_bytes;
   }
   const auto near = [quota](std::int64_t bytes) { return quota > 0 && 100 * bytes >= kQuotaNearPercent * quota; };
@@ -71,7 +71,7 @@ void CheckData(const Picture& picture, Findings* out) {
   }
 }
 
-void CheckTransactions(const Vitals& best, Findings* out) {
+void CheckTransactions(const HealthReport& best, Findings* out) {
   if (best.in_doubt_seconds <= kInDoubtSeconds) return;
   out->push_back(
       {Severity::kWarning,
@@ -82,8 +82,8 @@ void CheckTransactions(const Vitals& best, Findings* out) {
        {{"The status page names the database; docs/transactions.md says what a person may end", "quorate dtx ls"}}});
 }
 
-void CheckRecovery(const Picture& picture, Findings* out) {
-  for (const Vitals& member : picture.heard()) {
+void CheckRecovery(const ClusterHealth& cluster, Findings* out) {
+  for (const HealthReport& member : cluster.heard()) {
     if (member.recovery_problem.empty()) continue;
     out->push_back(
         {Severity::kWarning,
@@ -94,7 +94,7 @@ void CheckRecovery(const Picture& picture, Findings* out) {
   }
   // Only the members that hold a replica of a space know that space's problems.
   std::set<std::string> problems;
-  for (const Vitals& member : picture.heard())
+  for (const HealthReport& member : cluster.heard())
     problems.insert(member.database_problems.begin(), member.database_problems.end());
   for (const std::string& problem : problems) {
     out->push_back({Severity::kWarning,
@@ -106,11 +106,11 @@ void CheckRecovery(const Picture& picture, Findings* out) {
   }
 }
 
-void CheckBackup(const Picture& picture, std::int64_t age_max, Findings* out) {
-  const std::int64_t saved_ms = Greatest(picture, &Vitals::backup_ms);
-  if (saved_ms == 0 && picture.IsTrial()) return;
+void CheckBackup(const ClusterHealth& cluster, std::int64_t age_max, Findings* out) {
+  const std::int64_t saved_ms = Greatest(cluster, &HealthReport::backup_ms);
+  if (saved_ms == 0 && cluster.IsTrial()) return;
   const std::int64_t age =
-      saved_ms == 0 ? Greatest(picture, &Vitals::uptime_seconds) : (picture.best().wall_ms - saved_ms) / 1000;
+      saved_ms == 0 ? Greatest(cluster, &HealthReport::uptime_seconds) : (cluster.best().wall_ms - saved_ms) / 1000;
   if (age <= age_max) return;
   out->push_back({Severity::kWarning,
                   Check::kBackup,
@@ -120,14 +120,14 @@ void CheckBackup(const Picture& picture, std::int64_t age_max, Findings* out) {
                   {BackupRemedy("")}});
 }
 
-void CheckClocks(const Picture& picture, Findings* out) {
+void CheckClocks(const ClusterHealth& cluster, Findings* out) {
   std::set<std::string> ahead;
   std::set<std::string> behind;
   std::int64_t most_ms = 0;
-  for (const Vitals& member : picture.heard()) {
+  for (const HealthReport& member : cluster.heard()) {
     for (const MemberStatus& peer : member.members) {
       if (!peer.reached || peer.clock_ahead_ms < kClocksApartMs) continue;
-      ahead.insert(picture.NameOf(peer.id));
+      ahead.insert(cluster.NameOf(peer.id));
       behind.insert(member.name);
       most_ms = std::max(most_ms, peer.clock_ahead_ms);
     }
@@ -142,21 +142,21 @@ void CheckClocks(const Picture& picture, Findings* out) {
                   {{"On each machine", "timedatectl set-ntp true"}}});
 }
 
-void CheckVersions(const Picture& picture, Findings* out) {
-  const Vitals& best = picture.best();
+void CheckVersions(const ClusterHealth& cluster, Findings* out) {
+  const HealthReport& best = cluster.best();
   std::map<std::string, std::vector<std::string>> who;
   bool level_waits = best.leader && best.uptime_seconds >= kSettledSeconds;
   for (const MemberStatus& peer : best.members) {
-    const Vitals* own = picture.Of(peer.id);
+    const HealthReport* own = cluster.Of(peer.id);
     level_waits = level_waits && own != nullptr && own->feature_level_max > best.feature_level;
     if (own != nullptr) {
       who[own->version].push_back(own->name);
     } else if (peer.reached && best.mixed_seconds > 0) {
-      who["an older one"].push_back(picture.NameOf(peer.id));
+      who["an older one"].push_back(cluster.NameOf(peer.id));
     }
   }
   if (who.size() > 1) {
-    const std::int64_t seconds = Greatest(picture, &Vitals::mixed_seconds);
+    const std::int64_t seconds = Greatest(cluster, &HealthReport::mixed_seconds);
     std::string list;
     for (const auto& [version, names] : who) list += Say(list.empty() ? "" : "; ", version, " on ", SayNames(names));
     out->push_back({seconds > kSecondsPerDay ? Severity::kWarning : Severity::kNote,
@@ -175,8 +175,8 @@ void CheckVersions(const Picture& picture, Findings* out) {
   }
 }
 
-void CheckLayout(const Picture& picture, Findings* out) {
-  const Vitals& best = picture.best();
+void CheckLayout(const ClusterHealth& cluster, Findings* out) {
+  const HealthReport& best = cluster.best();
   const std::int64_t voters = best.Voters();
   // With a member that has no vote yet, the number is about to change.
   if (voters > 0 && voters % 2 == 0 && voters == std::ssize(best.members)) {
@@ -188,10 +188,10 @@ void CheckLayout(const Picture& picture, Findings* out) {
          {{"While all are well, add one", "quorate member add NAME --peer HOST:PORT"},
           {"Or remove one", "quorate member remove NAME"}}});
   }
-  if (picture.IsTrial()) return;
+  if (cluster.IsTrial()) return;
   std::map<std::string, std::vector<std::string>> on;
   for (const MemberStatus& peer : best.members) {
-    const Vitals* own = picture.Of(peer.id);
+    const HealthReport* own = cluster.Of(peer.id);
     if (peer.votes && own != nullptr && !own->machine.empty()) on[own->machine].push_back(own->name);
   }
   for (const auto& [machine, names] : on) {
@@ -207,14 +207,14 @@ void CheckLayout(const Picture& picture, Findings* out) {
 
 }  // namespace
 
-void CheckCluster(const Picture& picture, std::int64_t backup_age_seconds, Findings* out) {
-  CheckData(picture, out);
-  CheckBackup(picture, backup_age_seconds, out);
-  CheckTransactions(picture.best(), out);
-  CheckRecovery(picture, out);
-  CheckClocks(picture, out);
-  CheckVersions(picture, out);
-  CheckLayout(picture, out);
+void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out) {
+  CheckData(cluster, out);
+  CheckBackup(cluster, backup_age_seconds, out);
+  CheckTransactions(cluster.best(), out);
+  CheckRecovery(cluster, out);
+  CheckClocks(cluster, out);
+  CheckVersions(cluster, out);
+  CheckLayout(cluster, out);
 }
 
 }  // namespace quorate::server::health

@@ -7,43 +7,43 @@
 
 namespace quorate::server::health {
 
-Picture::Picture(std::vector<Vitals> heard) : heard_(std::move(heard)) {
-  for (Vitals& one : heard_) {  // a protocol takes an election's time to notice these
+ClusterHealth::ClusterHealth(std::vector<HealthReport> heard) : heard_(std::move(heard)) {
+  for (HealthReport& one : heard_) {  // a protocol takes an election's time to notice these
     const MemberStatus* leader = one.FindMember(one.leader);
     const bool deserted = one.leader == one.id && 2 * one.VotersReached() <= one.Voters();
     if (deserted || (leader != nullptr && !leader->reached)) one.leader = {};
   }
-  const auto weight = [](const Vitals& of) {
+  const auto weight = [](const HealthReport& of) {
     return std::tuple(of.leader ? of.term : -1, of.leader == of.id, of.commit);
   };
-  std::stable_sort(heard_.begin(), heard_.end(), [&](const Vitals& a, const Vitals& b) {
+  std::stable_sort(heard_.begin(), heard_.end(), [&](const HealthReport& a, const HealthReport& b) {
     return weight(a) != weight(b) ? weight(a) > weight(b) : a.name < b.name;
   });
 }
 
-const Vitals* Picture::Of(ReplicaId member) const {
-  const auto found = std::find_if(heard_.begin(), heard_.end(), [&](const Vitals& one) { return one.id == member; });
+const HealthReport* ClusterHealth::Of(ReplicaId member) const {
+  const auto found = std::find_if(heard_.begin(), heard_.end(), [&](const HealthReport& one) { return one.id == member; });
   return found == heard_.end() ? nullptr : &*found;
 }
 
-bool Picture::Runs(ReplicaId member) const {
+bool ClusterHealth::Runs(ReplicaId member) const {
   return std::any_of(heard_.begin(), heard_.end(),
-                     [&](const Vitals& one) { return one.id == member || one.Reaches(member); });
+                     [&](const HealthReport& one) { return one.id == member || one.Reaches(member); });
 }
 
-std::string Picture::NameOf(ReplicaId member) const {
-  if (const Vitals* own = Of(member)) return own->name;
+std::string ClusterHealth::NameOf(ReplicaId member) const {
+  if (const HealthReport* own = Of(member)) return own->name;
   if (const MemberStatus* peer = best().FindMember(member); peer != nullptr && !peer->name.empty()) return peer->name;
   char hex[16];
   return {hex, std::to_chars(hex, hex + sizeof hex, member.value, 16).ptr};
 }
 
-bool Picture::IsTrial() const {
+bool ClusterHealth::IsTrial() const {
   return best().members.size() > 1 &&
-         std::all_of(heard_.begin(), heard_.end(), [](const Vitals& one) { return one.on_localhost; });
+         std::all_of(heard_.begin(), heard_.end(), [](const HealthReport& one) { return one.on_localhost; });
 }
 
-std::string Picture::Summary() const {
+std::string ClusterHealth::Summary() const {
   const std::vector<MemberStatus>& members = best().members;
   if (members.size() == 1 && best().leader) return Say(best().name, " is up, the only member");
   const auto up = std::count_if(members.begin(), members.end(), [this](const MemberStatus& peer) { return Runs(peer.id); });
@@ -51,14 +51,14 @@ std::string Picture::Summary() const {
              up == 1 ? "is" : "are", " up", IsTrial() ? " (a trial on one machine)" : "");
 }
 
-Findings Diagnose(const Picture& picture, std::int64_t backup_age_seconds) {
+Findings Diagnose(const ClusterHealth& cluster, std::int64_t backup_age_seconds) {
   Findings findings;
-  CheckQuorum(picture, &findings);
-  for (const Vitals& member : picture.heard()) CheckMember(member, &findings);
-  CheckIntegrity(picture, &findings);
-  CheckCluster(picture, backup_age_seconds, &findings);
+  CheckQuorum(cluster, &findings);
+  for (const HealthReport& member : cluster.heard()) CheckMember(member, &findings);
+  CheckIntegrity(cluster, &findings);
+  CheckCluster(cluster, backup_age_seconds, &findings);
   std::vector<MemberAccess> reports;
-  for (const Vitals& member : picture.heard()) reports.push_back({member.name, &member.access});
+  for (const HealthReport& member : cluster.heard()) reports.push_back({member.name, &member.access});
   for (Finding& finding : CheckAccess(reports)) findings.push_back(std::move(finding));
   SortWorstFirst(&findings);
   return findings;

@@ -17,15 +17,15 @@ namespace quorate::server::health {
 inline constexpr std::int64_t kBackupAgeSeconds = 26 * 3600;  // a day, and time for the next to be made
 
 // The vitals of those members that could be heard, read together.
-class Picture {
+class ClusterHealth {
  public:
   // REQUIRES one at least, all of one cluster, one of each member.
-  explicit Picture(std::vector<Vitals> heard);
+  explicit ClusterHealth(std::vector<HealthReport> heard);
 
-  const std::vector<Vitals>& heard() const { return heard_; }
+  const std::vector<HealthReport>& heard() const { return heard_; }
   // Whose word counts for the whole: the leader's, or else that of who has come furthest.
-  const Vitals& best() const { return heard_.front(); }
-  const Vitals* Of(ReplicaId member) const;  // null: it was not heard
+  const HealthReport& best() const { return heard_.front(); }
+  const HealthReport* Of(ReplicaId member) const;  // null: it was not heard
   bool Runs(ReplicaId member) const;         // it was heard, or somebody reaches it
   std::string NameOf(ReplicaId member) const;
   // Several members on 127.0.0.1, as `quorate local` makes them: nobody counts on those outliving their machine.
@@ -34,22 +34,22 @@ class Picture {
   std::string Summary() const;
 
  private:
-  std::vector<Vitals> heard_;
+  std::vector<HealthReport> heard_;
 };
 
 // Worst first.
-Findings Diagnose(const Picture& picture, std::int64_t backup_age_seconds = kBackupAgeSeconds);
+Findings Diagnose(const ClusterHealth& cluster, std::int64_t backup_age_seconds = kBackupAgeSeconds);
 
 // ---- its parts
 
 // quorum_checks.cc: who leads, who is missing, who does not reach whom.
-void CheckQuorum(const Picture& picture, Findings* out);
+void CheckQuorum(const ClusterHealth& cluster, Findings* out);
 // member_checks.cc: disk, certificates, lag and limits of one member. What is not known of it is left at its default.
-void CheckMember(const Vitals& member, Findings* out);
+void CheckMember(const HealthReport& member, Findings* out);
 // integrity_checks.cc: replicas that have diverged.
-void CheckIntegrity(const Picture& picture, Findings* out);
+void CheckIntegrity(const ClusterHealth& cluster, Findings* out);
 // cluster_checks.cc: data, backups, clocks, versions, and how the members are laid out.
-void CheckCluster(const Picture& picture, std::int64_t backup_age_seconds, Findings* out);
+void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out);
 
 // For those who know more than vitals say. Arguments may be empty.
 Remedy ReplaceRemedy(const std::string& when, const std::string& name);

@@ -6,19 +6,19 @@ namespace quorate::server::health {
 namespace {
 
 // As replica/peer_message.h begins its frames: version 1, and group 0, which there is not.
-constexpr std::string_view kVitalsMark("\1\0", 2);
-constexpr std::size_t kVitalsBytesMax = 64 << 10;
+constexpr std::string_view kReportFramePrefix("\1\0", 2);
+constexpr std::size_t kReportBytesMax = 64 << 10;
 
 }  // namespace
 
 Bytes Exchange::OwnFrame() const {
-  return Bytes(std::string(kVitalsMark) + EncodeVitals({own_()}));
+  return Bytes(std::string(kReportFramePrefix) + EncodeHealthReports({own_()}));
 }
 
 void Exchange::TellAll() {
   Bytes frame;
   for (const auto& [peer, heard] : heard_) {
-    if (!heard.vitals) continue;
+    if (!heard.report) continue;
     if (frame.empty()) frame = OwnFrame();
     transport_.Send(peer, frame);
   }
@@ -32,7 +32,7 @@ void Exchange::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
 
 void Exchange::OnLinkDown(ReplicaId peer, LinkId link) {
   Heard& heard = heard_[peer];
-  heard = {false, std::nullopt, heard.vitals ? heard.at_ns : clock_.MonotonicNs()};
+  heard = {false, std::nullopt, heard.report ? heard.at_ns : clock_.MonotonicNs()};
   group_.OnLinkDown(peer, link);
 }
 
@@ -41,8 +41,8 @@ void Exchange::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
 }
 
 bool Exchange::Take(ReplicaId peer, std::string_view frame) {
-  if (!frame.starts_with(kVitalsMark) || frame.size() > kVitalsBytesMax) return false;
-  std::optional<std::vector<Vitals>> said = DecodeVitals(frame.substr(kVitalsMark.size()));
+  if (!frame.starts_with(kReportFramePrefix) || frame.size() > kReportBytesMax) return false;
+  std::optional<std::vector<HealthReport>> said = DecodeHealthReports(frame.substr(kReportFramePrefix.size()));
   if (!said || said->front().id != peer) return false;
   const std::int64_t ahead_ms = said->front().wall_ms - clock_.WallNs() / 1'000'000;
   heard_[peer] = {true, std::move(said->front()), clock_.MonotonicNs(), std::max<std::int64_t>(ahead_ms, 0)};

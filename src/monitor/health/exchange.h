@@ -23,14 +23,14 @@ class Exchange final : public env::TransportListener {
  public:
   struct Heard {
     bool linked = false;
-    std::optional<Vitals> vitals;
+    std::optional<HealthReport> report;
     std::uint64_t at_ns = 0;  // of the last contact
     // The time that a frame was on its way makes a clock seem behind, never ahead.
     std::int64_t clock_ahead_ms = 0;
   };
 
   Exchange(env::Transport& transport, env::TransportListener& group, const env::Clock& clock,
-           std::function<Vitals()> own)
+           std::function<HealthReport()> own)
       : transport_(transport), group_(group), clock_(clock), own_(std::move(own)) {}
 
   void TellAll();
@@ -48,7 +48,7 @@ class Exchange final : public env::TransportListener {
   env::Transport& transport_;
   env::TransportListener& group_;
   const env::Clock& clock_;
-  const std::function<Vitals()> own_;
+  const std::function<HealthReport()> own_;
   std::map<ReplicaId, Heard> heard_;
 };
 

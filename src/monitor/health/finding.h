@@ -61,7 +61,7 @@ struct Finding {
   Check check = Check::kQuorum;
   std::string member;  // empty: it is about the cluster
   std::string what;
-  std::vector<Remedy> mend;
+  std::vector<Remedy> fixes;
   std::vector<std::string> details = {};  // Each is shown on a line of its own.
 };
 using Findings = std::vector<Finding>;

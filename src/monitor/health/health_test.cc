@@ -12,8 +12,8 @@ namespace quorate::server::health {
 namespace {
 
 struct DiagnosisTest : ::testing::Test {
-  std::string Found() const { return Headings(Diagnose(Picture(all))); }
-  std::string Advised() const { return CommandsOf(Diagnose(Picture(all)).at(0)); }
+  std::string Found() const { return Headings(Diagnose(ClusterHealth(all))); }
+  std::string Advised() const { return CommandsOf(Diagnose(ClusterHealth(all)).at(0)); }
   // Nothing is found at `good`, and this at `bad`; afterwards it is as before.
   std::string Beyond(std::int64_t& number, std::int64_t good, std::int64_t bad) const {
     const std::int64_t before = std::exchange(number, good);
@@ -23,13 +23,13 @@ struct DiagnosisTest : ::testing::Test {
     number = before;
     return found;
   }
-  std::vector<Vitals> all = WellMembers(3);
+  std::vector<HealthReport> all = HealthyMembers(3);
 };
 
 TEST_F(DiagnosisTest, EachLimitIsWhereTheManualSays) {
   EXPECT_EQ(CheckName(Check::kAccess), CheckNames().back());
-  Vitals& n1 = all[0];
-  Vitals& n2 = all[1];
+  HealthReport& n1 = all[0];
+  HealthReport& n2 = all[1];
   n2.syncs = 5;
   n2.certificates = {{"--cert-file", "c.pem", 2 * kTestNow, ""}};
   EXPECT_EQ(Beyond(n2.sync_mean_us, 49'999, 50'000), "warning slow-disk n2");
@@ -62,32 +62,32 @@ TEST_F(DiagnosisTest, AFullQuotaIsMendedByWhatFillsIt) {
 }
 
 TEST_F(DiagnosisTest, ALostMajorityIsRecoveredFromWhoHasComeFurthest) {
-  all = WellMembers(5);
+  all = HealthyMembers(5);
   SplitAfter(2, &all);
   all.resize(2);
   all[1].commit = 9;
   EXPECT_EQ(Found(), "critical quorum, warning member-down n3, warning member-down n4, warning member-down n5");
   EXPECT_EQ(Advised(), "quorate recover --data-dir /data/n2;");
   all[1].certificates = {{"--peer-cert-file", "c.pem", kTestNow, ""}};
-  EXPECT_EQ(CommandsOf(Diagnose(Picture(all)).at(1)), "") << "the others may only be refusing it";
+  EXPECT_EQ(CommandsOf(Diagnose(ClusterHealth(all)).at(1)), "") << "the others may only be refusing it";
 }
 
 TEST_F(DiagnosisTest, ALeaderThatAllHaveLeftIsNone) {
   SplitAfter(1, &all);
   all.resize(1);
   all[0].leader = all[0].id;
-  EXPECT_EQ(Picture(all).Summary(), "nobody leads, 1 of 3 members is up");
+  EXPECT_EQ(ClusterHealth(all).Summary(), "nobody leads, 1 of 3 members is up");
 }
 
 TEST_F(DiagnosisTest, MembersThatRunAreNeverGivenUp) {
   SplitAfter(2, &all);
   EXPECT_EQ(Found(), "warning split");
-  all = WellMembers(4);
+  all = HealthyMembers(4);
   SplitAfter(2, &all);
   EXPECT_EQ(Found(), "critical split, warning even-voters");
   EXPECT_EQ(Advised(), "");
-  all = WellMembers(3);
-  for (Vitals& one : all) one.leader = {};
+  all = HealthyMembers(3);
+  for (HealthReport& one : all) one.leader = {};
   EXPECT_EQ(Found(), "critical quorum");
   EXPECT_EQ(Advised(), "");
 }
@@ -100,12 +100,12 @@ TEST_F(DiagnosisTest, WhoIsMissingIsDownSetBackOrNeverStarted) {
   EXPECT_EQ(Advised(), R"(quorate doctor --data-dir DIR;quorate member replace 'it'\''s; n3';)");
   peer.name = "";
   EXPECT_EQ(Advised(), "quorate member remove 3;");
-  peer.set_back = true;
+  peer.rolled_back = true;
   EXPECT_EQ(Advised(), "");
 }
 
 TEST_F(DiagnosisTest, AnUpgradeIsANoteForADay) {
-  for (Vitals& one : all) one.feature_level_max = 1;
+  for (HealthReport& one : all) one.feature_level_max = 1;
   EXPECT_EQ(Advised(), "quorate upgrade check;quorate upgrade finish;");
   all[2].version = "1.1";
   EXPECT_EQ(Found(), "note versions");
@@ -115,23 +115,23 @@ TEST_F(DiagnosisTest, AnUpgradeIsANoteForADay) {
 }
 
 TEST_F(DiagnosisTest, OneMachineMustNotHoldTheMajorityButInATrial) {
-  all = WellMembers(5);
+  all = HealthyMembers(5);
   all[1].machine = "n1";
   EXPECT_EQ(Found(), "");
   all[2].machine = "n1";
   EXPECT_EQ(Found(), "warning one-place");
-  for (Vitals& one : all) one.on_localhost = true;
+  for (HealthReport& one : all) one.on_localhost = true;
   EXPECT_EQ(Found(), "");
 }
 
 TEST(VitalsTest, WhateverDecodesCanBeJudged) {
-  const std::string text = EncodeVitals(WellMembers(2));
-  EXPECT_EQ(EncodeVitals(DecodeVitals(text).value()), text);
+  const std::string text = EncodeHealthReports(HealthyMembers(2));
+  EXPECT_EQ(EncodeHealthReports(DecodeHealthReports(text).value()), text);
   for (const char* none : {"", "[]", "{}", "[1]", R"([{"id":1}])", R"([{"id":"1")"})
-    EXPECT_FALSE(DecodeVitals(none)) << none;
-  const auto odd = DecodeVitals(R"([{"id":"1","new":[],"name":4,"seats":[0,{}],"size_bytes":9223372036854775807}])");
+    EXPECT_FALSE(DecodeHealthReports(none)) << none;
+  const auto odd = DecodeHealthReports(R"([{"id":"1","new":[],"name":4,"seats":[0,{}],"size_bytes":9223372036854775807}])");
   EXPECT_EQ(odd.value()[0].size_bytes, std::int64_t{1} << 53);
-  EXPECT_EQ(VerdictOf(Diagnose(Picture(*odd))), "critical");
+  EXPECT_EQ(VerdictOf(Diagnose(ClusterHealth(*odd))), "critical");
 }
 
 TEST(LagTest, CountsFromTheOldestThatIsNotReached) {
@@ -145,7 +145,7 @@ TEST(LagTest, CountsFromTheOldestThatIsNotReached) {
 }
 
 // Is the transport, the group and the clock; its peer is a mirror.
-struct VitalsExchangeTest : ::testing::Test, env::Transport, env::TransportListener, env::Clock {
+struct ReportExchangeTest : ::testing::Test, env::Transport, env::TransportListener, env::Clock {
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes frame) override { sent.push_back(std::move(frame)); }
   void OnLinkUp(ReplicaId, LinkId, Incarnation) override { passed += "up "; }
@@ -158,8 +158,8 @@ struct VitalsExchangeTest : ::testing::Test, env::Transport, env::TransportListe
   std::string passed;
 };
 
-TEST_F(VitalsExchangeTest, OnlyWhoAnswersIsToldAgainAndTheRestIsTheGroups) {
-  Exchange exchange(*this, *this, *this, [] { return WellMembers(1)[0]; });
+TEST_F(ReportExchangeTest, OnlyWhoAnswersIsToldAgainAndTheRestIsTheGroups) {
+  Exchange exchange(*this, *this, *this, [] { return HealthyMembers(1)[0]; });
   const ReplicaId peer(1);
   exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
   exchange.OnFrame(peer, LinkId(1), sent.at(0).Slice(0, 20));
@@ -171,7 +171,7 @@ TEST_F(VitalsExchangeTest, OnlyWhoAnswersIsToldAgainAndTheRestIsTheGroups) {
   EXPECT_EQ(sent.size(), 2u);
   EXPECT_EQ(exchange.heard().at(peer).clock_ahead_ms, 3000);
   exchange.OnLinkDown(peer, LinkId(1));
-  EXPECT_FALSE(exchange.heard().at(peer).vitals);
+  EXPECT_FALSE(exchange.heard().at(peer).report);
   EXPECT_EQ(passed, "up frame frame down");
 }
 

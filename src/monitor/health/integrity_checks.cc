@@ -6,7 +6,7 @@
 namespace quorate::server::health {
 namespace {
 
-Remedy RebuildRemedy(const std::string& when, const Vitals& member) {
+Remedy RebuildRemedy(const std::string& when, const HealthReport& member) {
   const std::string keyspace = (member.data_dir.empty() ? "DIR" : member.data_dir) + "/keyspace";
   return {Say(when, ", stop ", member.name,
               ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state. "
@@ -20,9 +20,9 @@ std::string SpaceText(const Divergence& divergence) {
 
 }  // namespace
 
-void CheckIntegrity(const Picture& picture, Findings* out) {
+void CheckIntegrity(const ClusterHealth& cluster, Findings* out) {
   std::set<std::string> reported;  // Every replica of a space reports the same difference from its own side.
-  for (const Vitals& member : picture.heard()) {
+  for (const HealthReport& member : cluster.heard()) {
     for (const Divergence& divergence : member.integrity.examples) {
       if (!divergence.quarantined) continue;
       reported.insert(divergence.space);
@@ -35,7 +35,7 @@ void CheckIntegrity(const Picture& picture, Findings* out) {
                        {"Otherwise see \"Diverged replicas\" in docs/operate.md"}}});
     }
   }
-  for (const Vitals& member : picture.heard()) {
+  for (const HealthReport& member : cluster.heard()) {
     for (const Divergence& divergence : member.integrity.examples) {
       if (!reported.insert(divergence.space).second) continue;
       out->push_back({Severity::kCritical,

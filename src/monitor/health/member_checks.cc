@@ -15,7 +15,7 @@ constexpr std::int64_t kBehindSeconds = 10;
 constexpr std::int64_t kRenewSeconds = 21 * kSecondsPerDay;  // programs that renew do so 30 days before the end
 constexpr std::int64_t kOpenFilesMin = 4096;
 
-void CheckDiskSpace(const Vitals& member, Findings* out) {
+void CheckDiskSpace(const HealthReport& member, Findings* out) {
   const DiskSpace& disk = member.disk;
   const bool known = disk.size_bytes > 0;
   const std::int64_t wanted = kLogReserveBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
@@ -32,7 +32,7 @@ void CheckDiskSpace(const Vitals& member, Findings* out) {
         {free}};
     if (disk.free_bytes > wanted) found.what += ", so its user's quota or the inodes are used up";
     if (member.leader && member.leader == member.id && member.Voters() > 2) {
-      found.mend.push_back(
+      found.fixes.push_back(
           {"It leads, so all writes fail. Meanwhile let one lead that has room", "quorate move-leader NAME"});
     }
     out->push_back(std::move(found));
@@ -45,7 +45,7 @@ void CheckDiskSpace(const Vitals& member, Findings* out) {
   }
 }
 
-void CheckPace(const Vitals& member, Findings* out) {
+void CheckPace(const HealthReport& member, Findings* out) {
   if (member.sync_waits_ms >= kHangingSyncMs) {
     out->push_back({Severity::kCritical,
                     Check::kSlowDisk,
@@ -80,18 +80,18 @@ void CheckPace(const Vitals& member, Findings* out) {
   }
 }
 
-void CheckCertificate(const Vitals& member, const Certificate& certificate, Findings* out) {
+void CheckCertificate(const HealthReport& member, const Certificate& certificate, Findings* out) {
   const std::string which = Say("the certificate in ", certificate.flag, " of ", member.name,
                                 certificate.file.empty() ? "" : Say(" (", certificate.file, ")"));
   const Remedy renew{
       "Put renewed files in the old ones' place; they are taken up without a restart. To see names and issuer",
       Say("openssl x509 -noout -text -in ", ShellWord(certificate.file, "FILE"))};
   const std::int64_t left = certificate.ends - member.wall_ms / 1000;
-  if (!certificate.trouble.empty()) {
+  if (!certificate.problem.empty()) {
     out->push_back({Severity::kWarning,
                     Check::kCertificate,
                     member.name,
-                    Say(which, " cannot be used: ", certificate.trouble),
+                    Say(which, " cannot be used: ", certificate.problem),
                     {{"Mend the files: a member that runs keeps the old ones, but does not start again"}}});
   } else if (left <= 0) {
     out->push_back({Severity::kCritical,
@@ -105,7 +105,7 @@ void CheckCertificate(const Vitals& member, const Certificate& certificate, Find
   }
 }
 
-void CheckDescriptors(const Vitals& member, Findings* out) {
+void CheckDescriptors(const HealthReport& member, Findings* out) {
   if (member.connections_max <= 0) return;
   if (member.open_files_max >= kOpenFilesMin && 5 * member.connections < 4 * member.connections_max) return;
   Finding found{member.connections >= member.connections_max ? Severity::kCritical : Severity::kWarning,
@@ -115,30 +115,30 @@ void CheckDescriptors(const Vitals& member, Findings* out) {
                     " clients; it has ", member.connections),
                 {}};
   if (member.open_files_max < member.connections_max + kOpenFilesMin) {
-    found.mend.push_back(
+    found.fixes.push_back(
         {"Start it again with `ulimit -n 65536`, or with LimitNOFILE=65536 under [Service]", "systemctl edit quorate"});
   } else {
-    found.mend.push_back(
+    found.fixes.push_back(
         {"Spread clients over all members, and see whether one leaves connections open", "ss -tn state established"});
   }
   out->push_back(std::move(found));
 }
 
-void CheckPorts(const Vitals& member, Findings* out) {
+void CheckPorts(const HealthReport& member, Findings* out) {
   if (member.ports_failing <= 0) return;
   const std::string ports = member.ports_failing == 1 ? "a port" : Say(member.ports_failing, " ports");
   out->push_back({Severity::kWarning,
                   Check::kSpaces,
                   member.name,
                   Say(member.name, " cannot open ", ports,
-                      " of spaces: ", member.port_trouble.empty() ? "its log says why" : member.port_trouble),
+                      " of spaces: ", member.port_problem.empty() ? "its log says why" : member.port_problem),
                   {{"See on its machine what has the port", "ss -lntup"},
                    {"Or give the space another", "quorate space update --help"}}});
 }
 
 }  // namespace
 
-void CheckMember(const Vitals& member, Findings* out) {
+void CheckMember(const HealthReport& member, Findings* out) {
   CheckDiskSpace(member, out);
   CheckPace(member, out);
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);

@@ -25,7 +25,7 @@ void Track(bool condition, std::uint64_t now_ns, std::optional<std::uint64_t>* s
   *since = condition ? std::optional(since->value_or(now_ns)) : std::nullopt;
 }
 
-void TakeStore(const coord::Machine& machine, Vitals* own) {
+void TakeStore(const coord::Machine& machine, HealthReport* own) {
   own->feature_level = machine.feature_level();
   own->revision = machine.revision();
   own->compact_revision = machine.compact_revision();
@@ -39,7 +39,7 @@ void TakeStore(const coord::Machine& machine, Vitals* own) {
 }  // namespace
 
 // What never changes of the vitals, and what takes the disk to find out. While `busy`, the reactor has only `known`.
-struct Pulse::Surveyor {
+struct HealthReporter::Surveyor {
   explicit Surveyor(const ServeConfig& config) {
     std::error_code error;
     next.cluster = config.cluster;
@@ -66,18 +66,18 @@ struct Pulse::Surveyor {
   }
 
   CertificateSurvey certificates;
-  Vitals next;
-  Vitals known;
+  HealthReport next;
+  HealthReport known;
   bool busy = false;
 };
 
-Pulse::Pulse(Sources sources)
+HealthReporter::HealthReporter(Sources sources)
     : sources_(std::move(sources)),
       began_ns_(sources_.clock.MonotonicNs()),
       surveyor_(std::make_shared<Surveyor>(sources_.config)),
       exchange_(sources_.links, sources_.group, sources_.clock, [this] { return Own(); }) {}
 
-void Pulse::Look(std::uint64_t now_ns) {
+void HealthReporter::Look(std::uint64_t now_ns) {
   const std::pair state(sources_.backend.cluster().leader, sources_.transport.counters().links_open);
   Track(!state.first, now_ns, &leaderless_ns_);
   sources_.meter.Watching(now_ns, sources_.backend.machine().watches().size());
@@ -86,17 +86,17 @@ void Pulse::Look(std::uint64_t now_ns) {
   if (std::exchange(told_, state) != state || due) exchange_.TellAll();
 }
 
-void Pulse::Beat(std::uint64_t now_ns) {
+void HealthReporter::Beat(std::uint64_t now_ns) {
   next_beat_ns_ = now_ns + kNsPerSecond;
   const replica::GroupStatus status = sources_.group.status();
   std::int64_t decided = status.commit.value;
   bool mixed = false;
   for (const auto& [peer, heard] : exchange_.heard()) {
-    mixed = mixed || (heard.linked && (!heard.vitals || heard.vitals->version != Version()));
-    if (!heard.vitals) continue;
-    decided = std::max(decided, heard.vitals->commit);
+    mixed = mixed || (heard.linked && (!heard.report || heard.report->version != Version()));
+    if (!heard.report) continue;
+    decided = std::max(decided, heard.report->commit);
     // So it outlives restarts in turn. One from a clock that ran ahead would stay the newest for ever.
-    const std::int64_t backup_ms = heard.vitals->backup_ms;
+    const std::int64_t backup_ms = heard.report->backup_ms;
     if (backup_ms <= sources_.clock.WallNs() / kNsPerMs) backup_ms_ = std::max(backup_ms_, backup_ms);
   }
   Track(mixed, now_ns, &mixed_ns_);
@@ -110,7 +110,7 @@ void Pulse::Beat(std::uint64_t now_ns) {
   SurveyMachine();
 }
 
-void Pulse::SurveyMachine() {
+void HealthReporter::SurveyMachine() {
   if (std::exchange(surveyor_->busy, true)) return;
   sources_.disk.InBackground(
       [surveyor = surveyor_] {
@@ -123,18 +123,18 @@ void Pulse::SurveyMachine() {
       });
 }
 
-bool Pulse::FellSilent(const Exchange::Heard& heard) const {
-  return heard.vitals && heard.at_ns + kFallenSilentNs < sources_.clock.MonotonicNs();
+bool HealthReporter::FellSilent(const Exchange::Heard& heard) const {
+  return heard.report && heard.at_ns + kFallenSilentNs < sources_.clock.MonotonicNs();
 }
 
-std::int64_t Pulse::SecondsSince(std::optional<std::uint64_t> then_ns) const {
+std::int64_t HealthReporter::SecondsSince(std::optional<std::uint64_t> then_ns) const {
   return then_ns ? (sources_.clock.MonotonicNs() - *then_ns) / kNsPerSecond : 0;
 }
 
-std::vector<MemberStatus> Pulse::MemberStatuses() const {
+std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
   const std::map<ReplicaId, env::TcpPeerState> peers = sources_.transport.peers();
   const std::vector<ReplicaId>& voters = sources_.group.membership().voters;
-  const env::KnownPeers& lives = sources_.memory.all();
+  const env::KnownPeers& known_peers = sources_.memory.all();
   std::vector<MemberStatus> statuses;
   for (const coord::MemberInfo& member : sources_.backend.members()) {
     MemberStatus& status = statuses.emplace_back();
@@ -144,23 +144,23 @@ std::vector<MemberStatus> Pulse::MemberStatuses() const {
     if (!member.client_urls.empty()) status.client_url = member.client_urls.front();
     status.votes = std::find(voters.begin(), voters.end(), member.id) != voters.end();
     status.reached = member.id == sources_.config.self;
-    if (const auto life = lives.find(member.id); life != lives.end()) status.set_back = life->second.set_back;
-    if (const auto peer = peers.find(member.id); peer != peers.end()) status.trouble = peer->second.trouble;
+    if (const auto known = known_peers.find(member.id); known != known_peers.end()) status.rolled_back = known->second.rolled_back;
+    if (const auto peer = peers.find(member.id); peer != peers.end()) status.problem = peer->second.trouble;
     const auto found = exchange_.heard().find(member.id);
     if (found == exchange_.heard().end()) continue;
     const Exchange::Heard& heard = found->second;
     status.reached = heard.linked && !FellSilent(heard);
-    if (heard.linked && !status.reached) status.trouble = kSaysNothing;
-    status.silent_ms = heard.linked && !heard.vitals ? 0 : (sources_.clock.MonotonicNs() - heard.at_ns) / kNsPerMs;
+    if (heard.linked && !status.reached) status.problem = kSaysNothing;
+    status.silent_ms = heard.linked && !heard.report ? 0 : (sources_.clock.MonotonicNs() - heard.at_ns) / kNsPerMs;
     status.clock_ahead_ms = heard.clock_ahead_ms;
   }
   std::stable_sort(statuses.begin(), statuses.end(), [](const MemberStatus& a, const MemberStatus& b) { return a.name < b.name; });
   return statuses;
 }
 
-Vitals Pulse::Own() const {
+HealthReport HealthReporter::Own() const {
   const replica::GroupStatus status = sources_.group.status();
-  Vitals own = surveyor_->known;
+  HealthReport own = surveyor_->known;
   own.wall_ms = sources_.clock.WallNs() / kNsPerMs;
   own.uptime_seconds = SecondsSince(began_ns_);
   own.members = MemberStatuses();
@@ -188,25 +188,25 @@ Vitals Pulse::Own() const {
   own.access = sources_.access;
   own.connections_max = sources_.connections_max;
   own.spaces = std::ssize(sources_.backend.machine().spaces().all());
-  const std::vector<std::string> ports = sources_.port_troubles();
+  const std::vector<std::string> ports = sources_.port_problems();
   own.ports_failing = std::ssize(ports);
-  if (!ports.empty()) own.port_trouble = ports.front();
+  if (!ports.empty()) own.port_problem = ports.front();
   own.integrity = sources_.integrity();
   return own;
 }
 
-std::vector<Vitals> Pulse::All() const {
-  std::vector<Vitals> all{Own()};
+std::vector<HealthReport> HealthReporter::All() const {
+  std::vector<HealthReport> all{Own()};
   for (const auto& [peer, heard] : exchange_.heard()) {
-    if (heard.vitals && !FellSilent(heard)) all.push_back(*heard.vitals);
+    if (heard.report && !FellSilent(heard)) all.push_back(*heard.report);
   }
   return all;
 }
 
-std::vector<Vitals> Pulse::AllForAnybody() const {
-  std::vector<Vitals> all = All();
+std::vector<HealthReport> HealthReporter::AllForAnybody() const {
+  std::vector<HealthReport> all = All();
   if (!sources_.backend.cluster().auth_enabled) return all;
-  for (Vitals& one : all) WithholdPlaces(&one);
+  for (HealthReport& one : all) WithholdPlaces(&one);
   return all;
 }
 

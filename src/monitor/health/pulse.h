@@ -27,7 +27,7 @@
 
 namespace quorate::server::health {
 
-class Pulse {
+class HealthReporter {
  public:
   struct Sources {
     const ServeConfig& config;
@@ -43,21 +43,21 @@ class Pulse {
     RecoveryReport& recovery;
     std::size_t connections_max = 0;
     std::function<bool()> disk_full;
-    std::function<std::vector<std::string>()> port_troubles;
+    std::function<std::vector<std::string>()> port_problems;
     std::function<Integrity()> integrity;
     const AccessReport& access;
   };
 
-  explicit Pulse(Sources sources);
+  explicit HealthReporter(Sources sources);
   // For the transport, in the group's place.
   env::TransportListener& listener() { return exchange_; }
   void Look(std::uint64_t now_ns);
 
-  Vitals Own() const;
+  HealthReport Own() const;
   // Its own, then those of whom it hears.
-  std::vector<Vitals> All() const;
+  std::vector<HealthReport> All() const;
   // The same for the client port, where the list of members may be for users only.
-  std::vector<Vitals> AllForAnybody() const;
+  std::vector<HealthReport> AllForAnybody() const;
 
  private:
   struct Surveyor;

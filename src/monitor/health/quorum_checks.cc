@@ -7,19 +7,19 @@
 namespace quorate::server::health {
 namespace {
 
-bool IsAboutTls(const std::string& trouble) {
-  return trouble.find("certificate") != std::string::npos || trouble.find("TLS") != std::string::npos;
+bool IsAboutTls(const std::string& problem) {
+  return problem.find("certificate") != std::string::npos || problem.find("TLS") != std::string::npos;
 }
 
-bool HasEndedForPeers(const Vitals& member) {
+bool HasEndedForPeers(const HealthReport& member) {
   return std::any_of(member.certificates.begin(), member.certificates.end(), [&](const Certificate& one) {
-    return one.flag.starts_with("--peer") && one.trouble.empty() && one.ends <= member.wall_ms / 1000;
+    return one.flag.starts_with("--peer") && one.problem.empty() && one.ends <= member.wall_ms / 1000;
   });
 }
 
-bool FailsInTls(const Picture& picture) {
-  const auto refused = [](const MemberStatus& peer) { return IsAboutTls(peer.trouble); };
-  return std::any_of(picture.heard().begin(), picture.heard().end(), [&](const Vitals& member) {
+bool FailsInTls(const ClusterHealth& cluster) {
+  const auto refused = [](const MemberStatus& peer) { return IsAboutTls(peer.problem); };
+  return std::any_of(cluster.heard().begin(), cluster.heard().end(), [&](const HealthReport& member) {
     return HasEndedForPeers(member) || std::any_of(member.members.begin(), member.members.end(), refused);
   });
 }
@@ -27,17 +27,17 @@ bool FailsInTls(const Picture& picture) {
 // " (http://10.0.0.2:2380: connection refused)"
 std::string WhereAndWhy(const MemberStatus& peer) {
   if (peer.peer_url.empty()) return "";
-  return Say(" (", peer.peer_url, peer.trouble.empty() ? "" : ": ", peer.trouble, ")");
+  return Say(" (", peer.peer_url, peer.problem.empty() ? "" : ": ", peer.problem, ")");
 }
 
 Remedy RenewRemedy() {
   return {"Mend the members' certificates (docs/troubleshoot.md); new files are taken up without a restart"};
 }
 
-Finding Missing(const Picture& picture, const MemberStatus& peer) {
-  const std::string name = picture.NameOf(peer.id);
-  const bool led = static_cast<bool>(picture.best().leader);
-  if (peer.set_back) {
+Finding Missing(const ClusterHealth& cluster, const MemberStatus& peer) {
+  const std::string name = cluster.NameOf(peer.id);
+  const bool led = static_cast<bool>(cluster.best().leader);
+  if (peer.rolled_back) {
     return {Severity::kWarning,
             Check::kReplaced,
             name,
@@ -55,51 +55,51 @@ Finding Missing(const Picture& picture, const MemberStatus& peer) {
   Finding found{Severity::kWarning, Check::kMemberDown, name, Say(name, " does not answer the others"), {}};
   if (peer.silent_ms >= 0) found.what += Say(", last heard ", SaySeconds(peer.silent_ms / 1000), " ago");
   found.what += WhereAndWhy(peer);
-  if (led && peer.votes && picture.best().VotersReached() == picture.best().Voters() / 2 + 1) {
+  if (led && peer.votes && cluster.best().VotersReached() == cluster.best().Voters() / 2 + 1) {
     found.what += "; one more loss stops the cluster";
   }
-  if (IsAboutTls(peer.trouble) || HasEndedForPeers(picture.best())) {
-    found.mend = {RenewRemedy()};
+  if (IsAboutTls(peer.problem) || HasEndedForPeers(cluster.best())) {
+    found.fixes = {RenewRemedy()};
     return found;
   }
-  found.mend = {
+  found.fixes = {
       {"Start it. If it does not start, read its log and ask on its machine", "quorate doctor --data-dir DIR"}};
-  if (peer.trouble == kSaysNothing)
-    found.mend = {{"Its process or machine stands still, or the network drops everything: look there"}};
-  if (led) found.mend.push_back(ReplaceRemedy("If its machine or disk is gone", name));
+  if (peer.problem == kSaysNothing)
+    found.fixes = {{"Its process or machine stands still, or the network drops everything: look there"}};
+  if (led) found.fixes.push_back(ReplaceRemedy("If its machine or disk is gone", name));
   return found;
 }
 
 // Members that run and have no link; each pair once.
-void CheckLinks(const Picture& picture, Findings* out) {
+void CheckLinks(const ClusterHealth& cluster, Findings* out) {
   std::string gaps;
-  for (const Vitals& member : picture.heard()) {
+  for (const HealthReport& member : cluster.heard()) {
     std::vector<std::string> missed;
     for (const MemberStatus& peer : member.members) {
-      const Vitals* other = picture.Of(peer.id);
+      const HealthReport* other = cluster.Of(peer.id);
       if (peer.reached || other == nullptr) continue;
       if (other > &member || other->Reaches(member.id)) missed.push_back(other->name + WhereAndWhy(peer));
     }
     if (!missed.empty()) gaps += Say(gaps.empty() ? "" : "; ", member.name, " does not reach ", SayNames(missed));
   }
   if (gaps.empty()) return;
-  const bool led = static_cast<bool>(picture.best().leader);
+  const bool led = static_cast<bool>(cluster.best().leader);
   Finding found{
       led ? Severity::kWarning : Severity::kCritical,
       Check::kSplit,
       "",
       Say(led ? "members run and are cut off from each other: " : "the members are split, and nothing is written: ",
           gaps),
-      {FailsInTls(picture) ? RenewRemedy()
+      {FailsInTls(cluster) ? RenewRemedy()
                            : Remedy{"Mend the network between their peer ports, both ways: routes, firewalls, names"}}};
   if (!led)
-    found.mend.push_back(
+    found.fixes.push_back(
         {"They then go on by themselves. Do not recover or replace any: nothing is lost (docs/drills.md)"});
   out->push_back(std::move(found));
 }
 
-Finding NoMajority(const Picture& picture, const std::vector<MemberStatus>& away) {
-  const Vitals& best = picture.best();
+Finding NoMajority(const ClusterHealth& cluster, const std::vector<MemberStatus>& away) {
+  const HealthReport& best = cluster.best();
   const std::int64_t needed = best.Voters() / 2 + 1;
   const std::int64_t up = best.Voters() - std::ssize(away);
   Finding found{Severity::kCritical,
@@ -108,22 +108,22 @@ Finding NoMajority(const Picture& picture, const std::vector<MemberStatus>& away
                 Say("no quorum for ", SaySeconds(best.leaderless_seconds), ", nothing is written: ", up, " of ",
                     best.Voters(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
                 {}};
-  if (FailsInTls(picture)) {
-    found.mend = {RenewRemedy()};  // who fails in a handshake is there
+  if (FailsInTls(cluster)) {
+    found.fixes = {RenewRemedy()};  // who fails in a handshake is there
     return found;
   }
   std::vector<std::string> names;
   for (const MemberStatus& peer : away) {
-    if (!peer.set_back) names.push_back(picture.NameOf(peer.id));
+    if (!peer.rolled_back) names.push_back(cluster.NameOf(peer.id));
   }
   if (std::ssize(names) >= needed - up) {
-    found.mend.push_back({Say("Bring back ", std::ssize(names) > needed - up ? Say(needed - up, " of ") : "",
+    found.fixes.push_back({Say("Bring back ", std::ssize(names) > needed - up ? Say(needed - up, " of ") : "",
                               SayNames(names), ": the cluster then goes on by itself, and nothing is lost")});
-    found.mend.push_back(
+    found.fixes.push_back(
         {"From here a split network looks the same: see on their machines whether they run, and never recover on both "
          "sides"});
   }
-  found.mend.push_back(
+  found.fixes.push_back(
       RecoverRemedy(Say("Only if they are lost for good: stop ", best.name, up > 1 ? ", which has come furthest," : ""),
                     best.data_dir));
   return found;
@@ -131,13 +131,13 @@ Finding NoMajority(const Picture& picture, const std::vector<MemberStatus>& away
 
 }  // namespace
 
-void CheckQuorum(const Picture& picture, Findings* out) {
-  const Vitals& best = picture.best();
+void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
+  const HealthReport& best = cluster.best();
   std::vector<MemberStatus> away;  // of the voters
   for (const MemberStatus& peer : best.members) {
-    const std::string name = picture.NameOf(peer.id);
-    if (!picture.Runs(peer.id)) {
-      out->push_back(Missing(picture, peer));
+    const std::string name = cluster.NameOf(peer.id);
+    if (!cluster.Runs(peer.id)) {
+      out->push_back(Missing(cluster, peer));
       if (peer.votes) away.push_back(peer);
     } else if (!peer.votes) {
       out->push_back({Severity::kNote,
@@ -148,7 +148,7 @@ void CheckQuorum(const Picture& picture, Findings* out) {
                         Say("quorate member promote ", ShellWord(name))}}});
     }
   }
-  for (const Vitals& member : picture.heard()) {
+  for (const HealthReport& member : cluster.heard()) {
     if (!best.leader || best.FindMember(member.id) != nullptr) continue;
     out->push_back({Severity::kWarning,
                     Check::kReplaced,
@@ -156,9 +156,9 @@ void CheckQuorum(const Picture& picture, Findings* out) {
                     Say(member.name, " still runs, but was removed or replaced"),
                     {{"Stop it, and take it out of the clients' endpoints"}}});
   }
-  if (!best.leader && 2 * std::ssize(away) >= best.Voters()) return out->push_back(NoMajority(picture, away));
+  if (!best.leader && 2 * std::ssize(away) >= best.Voters()) return out->push_back(NoMajority(cluster, away));
   const std::size_t before = out->size();
-  CheckLinks(picture, out);
+  CheckLinks(cluster, out);
   if (best.leader || out->size() > before) return;
   out->push_back(
       {Severity::kCritical,

@@ -93,7 +93,7 @@ std::vector<Certificate> CertificateSurvey::Look() {
     }
     if (std::exchange(end.read, written) != written) end.found = Read(end);
     for (const Certificate& found : end.found) {
-      if (!found.trouble.empty()) end.read.clear();  // chmod mends it without writing
+      if (!found.problem.empty()) end.read.clear();  // chmod mends it without writing
       all.push_back(found);
     }
   }

@@ -23,8 +23,8 @@ void EachField(Of<MemberStatus> auto& of, auto visit) {
   visit("client_url", of.client_url);
   visit("votes", of.votes);
   visit("reached", of.reached);
-  visit("set_back", of.set_back);
-  visit("trouble", of.trouble);
+  visit("set_back", of.rolled_back);
+  visit("trouble", of.problem);
   visit("silent_ms", of.silent_ms);
   visit("clock_ahead_ms", of.clock_ahead_ms);
 }
@@ -33,7 +33,7 @@ void EachField(Of<Certificate> auto& of, auto visit) {
   visit("flag", of.flag);
   visit("file", of.file);
   visit("ends", of.ends);
-  visit("trouble", of.trouble);
+  visit("trouble", of.problem);
 }
 
 void EachField(Of<ListenerAccess> auto& of, auto visit) {
@@ -74,7 +74,7 @@ void EachField(Of<Integrity> auto& of, auto visit) {
   visit("examples", of.examples);
 }
 
-void EachField(Of<Vitals> auto& of, auto visit) {
+void EachField(Of<HealthReport> auto& of, auto visit) {
   visit("cluster", of.cluster);
   visit("id", of.id);
   visit("name", of.name);
@@ -118,7 +118,7 @@ void EachField(Of<Vitals> auto& of, auto visit) {
   visit("connections_max", of.connections_max);
   visit("spaces", of.spaces);
   visit("ports_failing", of.ports_failing);
-  visit("port_trouble", of.port_trouble);
+  visit("port_trouble", of.port_problem);
   visit("certificates", of.certificates);
   visit("integrity", of.integrity);
   visit("access", of.access);
@@ -163,52 +163,52 @@ void FromJson(const json::value& from, T& to) {
 
 }  // namespace
 
-const MemberStatus* Vitals::FindMember(ReplicaId member) const {
+const MemberStatus* HealthReport::FindMember(ReplicaId member) const {
   const auto found = std::find_if(members.begin(), members.end(), [&](const MemberStatus& peer) { return peer.id == member; });
   return found == members.end() ? nullptr : &*found;
 }
 
-bool Vitals::Reaches(ReplicaId member) const {
+bool HealthReport::Reaches(ReplicaId member) const {
   const MemberStatus* peer = FindMember(member);
   return peer != nullptr && peer->reached;
 }
 
-std::int64_t Vitals::Voters() const {
+std::int64_t HealthReport::Voters() const {
   return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.votes; });
 }
 
-std::int64_t Vitals::VotersReached() const {
+std::int64_t HealthReport::VotersReached() const {
   return std::count_if(members.begin(), members.end(), [](const MemberStatus& peer) { return peer.votes && peer.reached; });
 }
 
-std::string EncodeVitals(const std::vector<Vitals>& all) {
+std::string EncodeHealthReports(const std::vector<HealthReport>& all) {
   return json::serialize(ToJson(all));
 }
 
-std::optional<std::vector<Vitals>> DecodeVitals(std::string_view text) {
+std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view text) {
   json::parse_options options;
   options.allow_invalid_utf8 = true;  // names and paths are bytes
   json::error_code error;
-  std::vector<Vitals> all;
+  std::vector<HealthReport> all;
   FromJson(json::parse(text, error, {}, options), all);
-  if (all.empty() || std::any_of(all.begin(), all.end(), [](const Vitals& one) { return !one.id; }))
+  if (all.empty() || std::any_of(all.begin(), all.end(), [](const HealthReport& one) { return !one.id; }))
     return std::nullopt;
   return all;
 }
 
-void WithholdPlaces(Vitals* vitals) {
-  vitals->data_dir.clear();
-  vitals->port_trouble.clear();
-  for (Divergence& divergence : vitals->integrity.examples) {
+void WithholdPlaces(HealthReport* report) {
+  report->data_dir.clear();
+  report->port_problem.clear();
+  for (Divergence& divergence : report->integrity.examples) {
     if (divergence.space != "default") divergence.space.clear();
   }
-  vitals->access.Withhold();
-  for (MemberStatus& peer : vitals->members) peer.peer_url = peer.client_url = peer.trouble = "";
-  for (Certificate& certificate : vitals->certificates) {
+  report->access.Withhold();
+  for (MemberStatus& peer : report->members) peer.peer_url = peer.client_url = peer.problem = "";
+  for (Certificate& certificate : report->certificates) {
     certificate.file.clear();
-    if (!certificate.trouble.empty()) certificate.trouble = "its status page says why";
+    if (!certificate.problem.empty()) certificate.problem = "its status page says why";
   }
-  for (std::string& problem : vitals->database_problems)
+  for (std::string& problem : report->database_problems)
     problem = problem.substr(0, problem.find(':')) + ": the status page has the reason";
 }
 

@@ -27,8 +27,8 @@ struct MemberStatus {
   std::string client_url;
   bool votes = true;
   bool reached = false;  // it is the speaker, or linked to it and not fallen silent
-  bool set_back = false;
-  std::string trouble;              // why it is not reached, as far as is known
+  bool rolled_back = false;
+  std::string problem;              // why it is not reached, as far as is known
   std::int64_t silent_ms = -1;      // since the last contact; -1: none since the speaker's start
   std::int64_t clock_ahead_ms = 0;  // of the speaker's, at least
 };
@@ -37,7 +37,7 @@ struct Certificate {
   std::string flag;  // that names its file: "--peer-cert-file"
   std::string file;
   std::int64_t ends = 0;  // seconds since 1970
-  std::string trouble;    // why the file cannot be used; then there is no end
+  std::string problem;    // why the file cannot be used; then there is no end
 };
 
 struct DiskSpace {
@@ -59,7 +59,7 @@ struct Integrity {
   std::vector<Divergence> examples;
 };
 
-struct Vitals {
+struct HealthReport {
   ClusterId cluster;
   ReplicaId id;
   std::string name;
@@ -107,7 +107,7 @@ struct Vitals {
   std::int64_t connections_max = 0;
   std::int64_t spaces = 0;         // of the fleet
   std::int64_t ports_failing = 0;  // of spaces
-  std::string port_trouble;        // of the first of them
+  std::string port_problem;        // of the first of them
   std::vector<Certificate> certificates;
   Integrity integrity;
   AccessReport access;
@@ -119,10 +119,10 @@ struct Vitals {
 };
 
 // Those of the one who speaks stand first.
-std::string EncodeVitals(const std::vector<Vitals>& all);
-std::optional<std::vector<Vitals>> DecodeVitals(std::string_view text);  // never empty
+std::string EncodeHealthReports(const std::vector<HealthReport>& all);
+std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view text);  // never empty
 
 // For who has not said who he is where users are asked for: without addresses, paths, and texts that may hold them.
-void WithholdPlaces(Vitals* vitals);
+void WithholdPlaces(HealthReport* report);
 
 }  // namespace quorate::server::health

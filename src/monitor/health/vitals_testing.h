@@ -12,13 +12,13 @@ namespace quorate::server::health {
 inline constexpr std::int64_t kTestNow = 1'800'000'000;  // seconds since 1970
 
 // n1 with id 1 and so on, each on its own machine; n1 leads, and nothing is wrong.
-inline std::vector<Vitals> WellMembers(int count) {
+inline std::vector<HealthReport> HealthyMembers(int count) {
   std::vector<MemberStatus> members;
-  std::vector<Vitals> all;
+  std::vector<HealthReport> all;
   for (int n = 1; n <= count; ++n) {
     members.push_back(
         {ReplicaId(n), Say("n", n), Say("http://n", n, ":2380"), Say("http://n", n, ":2379"), true, true, false, ""});
-    Vitals& one = all.emplace_back();
+    HealthReport& one = all.emplace_back();
     one.cluster = ClusterId(7);
     one.id = ReplicaId(n);
     one.name = one.machine = Say("n", n);
@@ -33,13 +33,13 @@ inline std::vector<Vitals> WellMembers(int count) {
     one.open_files_max = 65'536;
     one.connections_max = 1000;
   }
-  for (Vitals& one : all) one.members = members;
+  for (HealthReport& one : all) one.members = members;
   return all;
 }
 
 // The first `count` and the rest do not reach each other; only a majority keeps n1 as its leader.
-inline void SplitAfter(std::size_t count, std::vector<Vitals>* all) {
-  for (Vitals& one : *all) {
+inline void SplitAfter(std::size_t count, std::vector<HealthReport>* all) {
+  for (HealthReport& one : *all) {
     for (MemberStatus& peer : one.members) peer.reached = (peer.id.value <= count) == (one.id.value <= count);
     if (one.id.value > count || 2 * count <= all->size()) one.leader = {};
   }
@@ -58,7 +58,7 @@ inline std::string Headings(const Findings& findings) {
 // Each with a semicolon behind it.
 inline std::string CommandsOf(const Finding& finding) {
   std::string text;
-  for (const Remedy& remedy : finding.mend) text += remedy.command.empty() ? "" : remedy.command + ";";
+  for (const Remedy& remedy : finding.fixes) text += remedy.command.empty() ? "" : remedy.command + ";";
   return text;
 }
 

@@ -72,7 +72,7 @@ class AbandonedFinder : public std::enable_shared_from_this<AbandonedFinder> {
     const std::string problem = "no recovery is running, and transaction " + entry.id +
                                 " is past its limit; start the members with --databases";
     txn::Report report;
-    for (const std::string& name : entry.databases) report.databases.push_back({.name = name, .trouble = problem});
+    for (const std::string& name : entry.databases) report.databases.push_back({.name = name, .problem = problem});
     return txn::EncodeReport(report);
   }
 
@@ -131,7 +131,7 @@ std::string RecoveryReport::RecoveryProblem() const {
 std::vector<std::string> RecoveryReport::DatabaseProblems() const {
   std::vector<std::string> problems = space_problems_ ? space_problems_() : std::vector<std::string>();
   for (const txn::DatabaseLine& line : last_.databases) {
-    if (!line.trouble.empty()) problems.push_back(line.name + ": " + line.trouble);
+    if (!line.problem.empty()) problems.push_back(line.name + ": " + line.problem);
   }
   return problems;
 }
@@ -170,7 +170,7 @@ void RecoveryReport::AddMetrics(Exposition* out) {
        "transactions that a person has decided, and of which the database held no branch: it may not agree",
        [](const txn::DatabaseLine& line) { return line.missing; });
   each("quorate_transactions_trouble", "1 while a database does not answer, or does not let go of a branch",
-       [](const txn::DatabaseLine& line) { return line.trouble.empty() ? 0 : 1; });
+       [](const txn::DatabaseLine& line) { return line.problem.empty() ? 0 : 1; });
 }
 
 }  // namespace quorate::server

@@ -190,7 +190,7 @@ std::string RenderMetrics(const MetricsSources& sources) {
   AddReactors(sources.reactors, &exposition);
   AddProcess(&exposition);
   sources.recovery.AddMetrics(&exposition);
-  if (sources.vitals) AddVitalsMetrics(sources.vitals(), &exposition);
+  if (sources.vitals) AddHealthMetrics(sources.vitals(), &exposition);
   AddEtcdMetrics(sources, &exposition);
   return exposition.Take() + (sources.others ? sources.others() : "");
 }

@@ -35,7 +35,7 @@ struct MetricsSources {
   const frontend::etcd::EtcdFrontend& frontend;
   RecoveryReport& recovery;
   const ThreadCounters& reactors;
-  std::function<health::Vitals()> vitals = nullptr;
+  std::function<health::HealthReport()> vitals = nullptr;
   std::function<std::string()> others = nullptr;  // the text of the other ports, and of transactions
 };
 

@@ -4,7 +4,7 @@
 
 namespace quorate::server {
 
-void AddVitalsMetrics(const health::Vitals& own, Exposition* out) {
+void AddHealthMetrics(const health::HealthReport& own, Exposition* out) {
   const auto gauge = [out](const char* name, const char* help, auto value) {
     out->Gauge(name, help, static_cast<double>(value));
   };
@@ -39,7 +39,7 @@ void AddVitalsMetrics(const health::Vitals& own, Exposition* out) {
   out->Head("quorate_certificate_remaining_seconds", "until the certificate ends; 0 if its file cannot be used",
             "gauge");
   for (const health::Certificate& certificate : own.certificates) {
-    const std::int64_t left = certificate.trouble.empty() ? certificate.ends - own.wall_ms / 1000 : 0;
+    const std::int64_t left = certificate.problem.empty() ? certificate.ends - own.wall_ms / 1000 : 0;
     out->Sample("quorate_certificate_remaining_seconds", "flag=\"" + certificate.flag + "\"",
                 static_cast<double>(left));
   }

@@ -8,6 +8,6 @@
 
 namespace quorate::server {
 
-void AddVitalsMetrics(const health::Vitals& own, Exposition* out);
+void AddHealthMetrics(const health::HealthReport& own, Exposition* out);
 
 }  // namespace quorate::server

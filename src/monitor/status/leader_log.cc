@@ -7,7 +7,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kSecondNs = 1'000'000'000;
-constexpr std::uint64_t kPatienceNs = 5 * kSecondNs;
+constexpr std::uint64_t kFirstReportDelayNs = 5 * kSecondNs;
 constexpr std::uint64_t kSilenceMaxNs = 600 * kSecondNs;  // between two lines of the same trouble
 
 // "a, b and c", if these are the words between two and between the last two.
@@ -22,10 +22,10 @@ std::string Enumerate(const std::vector<std::string>& parts, std::string_view be
 
 }  // namespace
 
-LeaderLog::Trouble::Word LeaderLog::Trouble::See(std::uint64_t now_ns, bool active) {
+LeaderLog::ProblemTimer::Word LeaderLog::ProblemTimer::See(std::uint64_t now_ns, bool active) {
   if (active && !since_ns_.has_value()) {
     since_ns_ = now_ns;
-    next_ns_ = now_ns + kPatienceNs;
+    next_ns_ = now_ns + kFirstReportDelayNs;
     told_ = false;
   }
   if (!since_ns_.has_value()) return Word::kNone;
@@ -40,7 +40,7 @@ LeaderLog::Trouble::Word LeaderLog::Trouble::See(std::uint64_t now_ns, bool acti
   return Word::kGoesOn;
 }
 
-std::string LeaderLog::Trouble::length() const {
+std::string LeaderLog::ProblemTimer::length() const {
   return std::to_string(lasted_ns_ / kSecondNs) + " s";
 }
 
@@ -51,11 +51,11 @@ std::vector<LeaderLog::Line> LeaderLog::See(std::uint64_t now_ns, const View& vi
                                          : "this member votes now"});
   }
   SeeLeader(now_ns, view, &lines);
-  const auto tell = [&](Trouble& trouble, bool active, const std::string& what, const std::string& why,
+  const auto tell = [&](ProblemTimer& problem, bool active, const std::string& what, const std::string& why,
                         const std::string& over) {
-    const Trouble::Word word = trouble.See(now_ns, active);
-    if (word == Trouble::Word::kGoesOn) lines.push_back({true, what + " since " + trouble.length() + ": " + why});
-    if (word == Trouble::Word::kOver) lines.push_back({false, over + ", after " + trouble.length()});
+    const ProblemTimer::Word word = problem.See(now_ns, active);
+    if (word == ProblemTimer::Word::kGoesOn) lines.push_back({true, what + " since " + problem.length() + ": " + why});
+    if (word == ProblemTimer::Word::kOver) lines.push_back({false, over + ", after " + problem.length()});
   };
   tell(without_state_, view.without_state, "reads wait here", "a snapshot of the state has yet to come from the leader",
        "reads are answered here again");
@@ -65,11 +65,11 @@ std::vector<LeaderLog::Line> LeaderLog::See(std::uint64_t now_ns, const View& vi
 }
 
 void LeaderLog::SeeLeader(std::uint64_t now_ns, const View& view, std::vector<Line>* lines) {
-  const Trouble::Word word = leaderless_.See(now_ns, !view.leader);
-  if (word == Trouble::Word::kGoesOn) {
+  const ProblemTimer::Word word = leaderless_.See(now_ns, !view.leader);
+  if (word == ProblemTimer::Word::kGoesOn) {
     lines->push_back({true, "no leader since " + leaderless_.length() + ": " + Silence()});
   }
-  const bool over = word == Trouble::Word::kOver;
+  const bool over = word == ProblemTimer::Word::kOver;
   if (!view.leader || (!over && view.leader == leader_ && view.ballot == ballot_)) return;
   leader_ = view.leader;
   ballot_ = view.ballot;

@@ -35,7 +35,7 @@ class LeaderLog {
     std::uint64_t waiting = 0;   // decided entries that it has yet to execute
   };
   struct Line {
-    bool trouble = false;
+    bool is_warning = false;
     std::string text;
   };
 
@@ -48,7 +48,7 @@ class LeaderLog {
 
  private:
   // Something that should not last.
-  class Trouble {
+  class ProblemTimer {
    public:
     enum class Word { kNone, kGoesOn, kOver };
     Word See(std::uint64_t now_ns, bool active);
@@ -66,9 +66,9 @@ class LeaderLog {
 
   const ReplicaId self_;
   const Hooks hooks_;
-  Trouble leaderless_;
-  Trouble without_state_;
-  Trouble behind_;
+  ProblemTimer leaderless_;
+  ProblemTimer without_state_;
+  ProblemTimer behind_;
   ReplicaId leader_;  // the last that was told of
   consensus::Ballot ballot_;
   bool learner_ = false;

@@ -20,7 +20,7 @@ class LeaderLogTest : public testing::Test {
     Lines said;
     for (const std::uint64_t end = now_ns_ + seconds * kSecond; now_ns_ < end; now_ns_ += kSecond / 10) {
       for (const LeaderLog::Line& line : log_.See(now_ns_, view)) {
-        said.push_back(std::to_string(now_ns_ / kSecond) + (line.trouble ? "! " : " ") + line.text);
+        said.push_back(std::to_string(now_ns_ / kSecond) + (line.is_warning ? "! " : " ") + line.text);
       }
     }
     return said;

@@ -28,7 +28,7 @@ void LeaderReport::Look(std::uint64_t now_ns) {
   const LeaderLog::View view = Now();
   looked_ns_ = now_ns;
   view.leader ? heard_.clear() : Hear(now_ns);
-  for (const LeaderLog::Line& line : log_.See(now_ns, view)) line.trouble ? LogWarn(line.text) : LogInfo(line.text);
+  for (const LeaderLog::Line& line : log_.See(now_ns, view)) line.is_warning ? LogWarn(line.text) : LogInfo(line.text);
   if (to_say_ready_ && view.leader && !view.without_state) {
     LogInfo("ready to serve client requests");
     to_say_ready_ = false;

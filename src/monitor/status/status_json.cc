@@ -22,7 +22,7 @@ json::array Texts(const std::vector<std::string>& texts) {
   return out;
 }
 
-json::array Members(const StatusSources& sources, const health::Vitals& own) {
+json::array Members(const StatusSources& sources, const health::HealthReport& own) {
   json::array out;
   for (const coord::MemberInfo& member : sources.backend.members()) {
     out.push_back(json::object{{"id", IdText(member.id)},
@@ -35,14 +35,14 @@ json::array Members(const StatusSources& sources, const health::Vitals& own) {
   return out;
 }
 
-json::object Verdict(const health::Picture& picture, const health::Findings& of_spaces) {
+json::object Verdict(const health::ClusterHealth& picture, const health::Findings& of_spaces) {
   health::Findings findings = health::Diagnose(picture);
   findings.insert(findings.end(), of_spaces.begin(), of_spaces.end());
   health::SortWorstFirst(&findings);
   json::array all;
   for (const health::Finding& finding : findings) {
     json::array mend;
-    for (const health::Remedy& remedy : finding.mend)
+    for (const health::Remedy& remedy : finding.fixes)
       mend.push_back(json::object{{"text", remedy.text}, {"command", remedy.command}});
     all.push_back(json::object{{"severity", SeverityName(finding.severity)},
                                {"check", CheckName(finding.check)},
@@ -73,7 +73,7 @@ json::value Transactions(RecoveryReport& recovery) {
                                      {"prepared", line.prepared},
                                      {"for_people", line.for_people},
                                      {"missing", line.missing},
-                                     {"trouble", line.trouble}});
+                                     {"trouble", line.problem}});
   }
   return json::object{
       {"by", report.by}, {"oldest_seconds", recovery.OldestSeconds()}, {"databases", std::move(databases)}};
@@ -99,7 +99,7 @@ json::object Seconds(Meter& meter, std::uint64_t now_ns) {
 std::string StatusJson(const StatusSources& sources, const ThreadCounters& reactors, std::uint64_t now_ns) {
   const coord::ClusterView view = sources.backend.cluster();
   coord::Machine& machine = sources.backend.machine();
-  const std::vector<health::Vitals> vitals = sources.pulse.All();
+  const std::vector<health::HealthReport> vitals = sources.pulse.All();
   const json::object status{
       {"name", sources.config.name},
       {"gateway", AdminServesGateway(sources.config)},
@@ -122,7 +122,7 @@ std::string StatusJson(const StatusSources& sources, const ThreadCounters& react
       {"resident_bytes", ResidentBytes()},
       {"uptime_seconds", (now_ns - sources.began_ns) / 1'000'000'000},
       {"members", Members(sources, vitals.front())},
-      {"health", Verdict(health::Picture(vitals), sources.space_findings())},
+      {"health", Verdict(health::ClusterHealth(vitals), sources.space_findings())},
       {"spaces", vitals.front().spaces},
       {"alarms", Alarms(machine)},
       {"transactions", Transactions(sources.recovery)},

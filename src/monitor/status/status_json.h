@@ -21,7 +21,7 @@ struct StatusSources {
   const ServeConfig& config;
   host::GroupBackend& backend;
   Meter& meter;
-  const health::Pulse& pulse;
+  const health::HealthReporter& pulse;
   RecoveryReport& recovery;
   std::function<health::Findings()> space_findings;
   std::uint64_t began_ns = 0;  // monotonic, of the process

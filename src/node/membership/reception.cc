@@ -17,15 +17,15 @@ bool IsAt(const coord::MemberInfo& member, const HostPort& peer) {
 
 }  // namespace
 
-Reception::Reception(const ServeConfig& config, host::GroupHost& host, SetBackMembers& replacer, Peers peers)
+JoinHandler::JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, Peers peers)
     : config_(config), host_(host), replacer_(replacer), peers_(std::move(peers)) {}
 
-std::string Reception::Answer(std::string_view question) {
+std::string JoinHandler::Answer(std::string_view question) {
   if (const std::optional<Claim> claim = DecodeClaim(question)) {
     if (!ComesFrom(config_.token, claim->token)) return EncodeStanding(Standing::kNone);
     return EncodeStanding(claim->founder ? OfFounder(*claim) : ReplaceLostMember(claim->who));
   }
-  if (!host_.present().now()) return {};  // it would tell of a former time
+  if (!host_.catch_up_state().now()) return {};  // it would tell of a former time
   if (const std::optional<JoinRequest> request = DecodeJoinRequest(question)) {
     return EncodeJoinAnswer(AnswerJoin(*request, Known(*request)));
   }
@@ -35,7 +35,7 @@ std::string Reception::Answer(std::string_view question) {
 }
 
 // A name says that a member has started. One that lost its disk before it could tell its name has started too.
-JoinHost Reception::Known(const JoinRequest& asking) const {
+JoinHost JoinHandler::Known(const JoinRequest& asking) const {
   JoinHost known{config_.cluster, config_.token, std::string(consensus::ProtocolName(config_.protocol)),
                  host_.machine().feature_level(), host_.backend().members()};
   for (coord::MemberInfo& member : known.members) {
@@ -45,7 +45,7 @@ JoinHost Reception::Known(const JoinRequest& asking) const {
 }
 
 // Needs no leader: two of three that come back empty must not begin a cluster beside the one that is left.
-Standing Reception::OfFounder(const Claim& claim) const {
+Standing JoinHandler::OfFounder(const Claim& claim) const {
   if (SupersededBy(config_.token).contains(claim.cluster)) return Standing::kBegun;
   const JoinHost known = Known(claim.who);
   const auto any = [&](const auto& is) { return std::any_of(known.members.begin(), known.members.end(), is); };
@@ -58,10 +58,10 @@ Standing Reception::OfFounder(const Claim& claim) const {
   return has_place && known.feature_level >= coord::kMembersLevel ? Standing::kBegun : Standing::kNone;
 }
 
-Standing Reception::ReplaceLostMember(const JoinRequest& who) {
+Standing JoinHandler::ReplaceLostMember(const JoinRequest& who) {
   const JoinHost known = Known(who);
   const bool fits = !who.name.empty() && who.protocol == known.protocol && who.feature_level >= known.feature_level;
-  if (!fits || !host_.present().now() || known.feature_level < coord::kMembersLevel) return Standing::kNone;
+  if (!fits || !host_.catch_up_state().now() || known.feature_level < coord::kMembersLevel) return Standing::kNone;
   for (const coord::MemberInfo& member : known.members) {
     if (member.name != who.name || !IsAt(member, who.peer)) continue;
     if (member.id == config_.self || peers_.linked(member.id)) break;

@@ -18,13 +18,13 @@
 
 namespace quorate::server {
 
-class Reception {
+class JoinHandler {
  public:
   struct Peers {
     std::function<bool(ReplicaId)> linked;  // now
     std::function<bool(ReplicaId)> met;     // ever, by this member or by one that told it
   };
-  Reception(const ServeConfig& config, host::GroupHost& host, SetBackMembers& replacer, Peers peers);
+  JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, Peers peers);
 
   std::string Answer(std::string_view question);  // empty: this member cannot say now
 
@@ -35,7 +35,7 @@ class Reception {
 
   const ServeConfig& config_;
   host::GroupHost& host_;
-  SetBackMembers& replacer_;
+  MemberReplacer& replacer_;
   const Peers peers_;
 };
 

@@ -19,7 +19,7 @@ std::map<ReplicaId, HostPort> OtherAddresses(const ServeConfig& config) {
 }
 
 void Relocation::Tick() {
-  if (done_ || proposing_ || !host_.present().now() || host_.machine().feature_level() < coord::kMembersLevel) return;
+  if (done_ || proposing_ || !host_.catch_up_state().now() || host_.machine().feature_level() < coord::kMembersLevel) return;
   const std::vector<coord::MemberInfo> members = host_.machine().members();
   if (std::none_of(members.begin(), members.end(), [this](const auto& one) { return one.id == config_.self; })) return;
   const auto holder = [&members](const std::string& url) {

@@ -8,20 +8,20 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kPatienceNs = 5'000'000'000;
+constexpr std::uint64_t kFirstWarningDelayNs = 5'000'000'000;
 constexpr std::uint64_t kSayAgainNs = 60'000'000'000;
 constexpr std::uint64_t kIdMask = ~(std::uint64_t{1} << 63);  // etcd's clients print ids as signed numbers at times
 
 }  // namespace
 
-SetBackMembers::SetBackMembers(const env::PeerMemory& memory, coord::Machine& machine, replica::Group& group,
+MemberReplacer::MemberReplacer(const env::PeerMemory& memory, coord::Machine& machine, replica::Group& group,
                                env::Random& random)
     : memory_(memory), machine_(machine), group_(group), random_(random) {}
 
-std::vector<coord::MemberInfo> SetBackMembers::Find() const {
+std::vector<coord::MemberInfo> MemberReplacer::Find() const {
   std::vector<coord::MemberInfo> found;
   for (const auto& [id, known] : memory_.all()) {
-    if (!known.set_back) continue;
+    if (!known.rolled_back) continue;
     for (const coord::MemberInfo& member : machine_.members()) {
       if (member.id == id) found.push_back(member);
     }
@@ -29,7 +29,7 @@ std::vector<coord::MemberInfo> SetBackMembers::Find() const {
   return found;
 }
 
-std::string SetBackMembers::Describe(const coord::MemberInfo& member) const {
+std::string MemberReplacer::Describe(const coord::MemberInfo& member) const {
   const std::string what = "member " + member.name +
                            " was set back: its data directory is older than what it had promised. It does not count "
                            "under its old id";
@@ -39,11 +39,11 @@ std::string SetBackMembers::Describe(const coord::MemberInfo& member) const {
          "come back, what this member has starts a new cluster: stop it, then quorate recover --data-dir DIR";
 }
 
-void SetBackMembers::Tick(std::uint64_t now_ns) {
+void MemberReplacer::Tick(std::uint64_t now_ns) {
   const std::vector<coord::MemberInfo> members = Find();
   if (members.empty() || proposing_) return;
   if (!HasLeader()) {
-    if (say_ns_ == 0) say_ns_ = now_ns + kPatienceNs;  // an election may be all that it takes
+    if (say_ns_ == 0) say_ns_ = now_ns + kFirstWarningDelayNs;  // an election may be all that it takes
     if (now_ns < say_ns_) return;
     say_ns_ = now_ns + kSayAgainNs;
     for (const coord::MemberInfo& member : members) LogWarn(Describe(member));
@@ -54,7 +54,7 @@ void SetBackMembers::Tick(std::uint64_t now_ns) {
   Replace(members.front(), "was set back");
 }
 
-void SetBackMembers::Replace(const coord::MemberInfo& old, const std::string& why) {
+void MemberReplacer::Replace(const coord::MemberInfo& old, const std::string& why) {
   if (std::exchange(proposing_, true)) return;
   const ReplicaId id((random_.Next() & kIdMask) | 1);
   coord::Command command{{}, coord::ReplaceMember{old.id, id, old.peer_urls}};
@@ -70,10 +70,10 @@ void SetBackMembers::Replace(const coord::MemberInfo& old, const std::string& wh
                  });
 }
 
-std::vector<std::string> SetBackMembers::Troubles() const {
-  std::vector<std::string> troubles;
-  for (const coord::MemberInfo& member : Find()) troubles.push_back(Describe(member));
-  return troubles;
+std::vector<std::string> MemberReplacer::Problems() const {
+  std::vector<std::string> problems;
+  for (const coord::MemberInfo& member : Find()) problems.push_back(Describe(member));
+  return problems;
 }
 
 }  // namespace quorate::server

@@ -17,15 +17,15 @@
 
 namespace quorate::server {
 
-class SetBackMembers {
+class MemberReplacer {
  public:
-  SetBackMembers(const env::PeerMemory& memory, coord::Machine& machine, replica::Group& group, env::Random& random);
+  MemberReplacer(const env::PeerMemory& memory, coord::Machine& machine, replica::Group& group, env::Random& random);
 
   void Tick(std::uint64_t now_ns);  // about every 100 ms
   // Proposes a new member in its place, unless such a proposal is under way. `why` is for the log: "was set back".
   void Replace(const coord::MemberInfo& old, const std::string& why);
   // For `quorate status`, a line for each.
-  std::vector<std::string> Troubles() const;
+  std::vector<std::string> Problems() const;
 
  private:
   std::vector<coord::MemberInfo> Find() const;

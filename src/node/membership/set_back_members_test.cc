@@ -26,24 +26,24 @@ struct Watching {
   // The entries that a tick, and another before the first one's proposal is decided, have led to.
   std::uint64_t Tick(std::uint64_t now_ns = kSecond) {
     const LogIndex before = member.machine->applied();
-    set_back.Tick(now_ns);
-    set_back.Tick(now_ns);
+    replacer.Tick(now_ns);
+    replacer.Tick(now_ns);
     member.executor.RunDue();
     return member.machine->applied().value - before.value;
   }
   TestMember& member;
   env::OsRandom random;
   env::PeerMemory memory;
-  SetBackMembers set_back{memory, *member.machine, member.group, random};
+  MemberReplacer replacer{memory, *member.machine, member.group, random};
 };
 
 TEST(SetBackMembersTest, ItIsReplacedOnceByANewMemberAtItsAddress) {
   TestMember member;
   Watching watching(member);
   EXPECT_EQ(watching.Tick(), 0u);
-  EXPECT_THAT(watching.set_back.Troubles(), IsEmpty());
+  EXPECT_THAT(watching.replacer.Problems(), IsEmpty());
   watching.memory.Condemn(kForgetful);
-  EXPECT_THAT(watching.set_back.Troubles(), ElementsAre(HasSubstr("returns under a new one by itself")));
+  EXPECT_THAT(watching.replacer.Problems(), ElementsAre(HasSubstr("returns under a new one by itself")));
   const std::vector<std::string> address = member.machine->members().back().peer_urls;
   member.group.fate = replica::Fate::kTimedOut;
   EXPECT_EQ(watching.Tick(), 0u);
@@ -57,7 +57,7 @@ TEST(SetBackMembersTest, ItIsReplacedOnceByANewMemberAtItsAddress) {
   EXPECT_EQ(there, 1u);
   EXPECT_EQ(member.machine->members().size(), 3u);
   EXPECT_EQ(watching.Tick(), 0u);
-  EXPECT_THAT(watching.set_back.Troubles(), IsEmpty());
+  EXPECT_THAT(watching.replacer.Problems(), IsEmpty());
 }
 
 TEST(SetBackMembersTest, WithoutALeaderOrATableNothingIsDecidedAndThePersonIsTold) {
@@ -66,7 +66,7 @@ TEST(SetBackMembersTest, WithoutALeaderOrATableNothingIsDecidedAndThePersonIsTol
   watching.memory.Condemn(kForgetful);
   member.group.now.leadership.leader.reset();
   for (const std::uint64_t second : {1, 3, 7, 100}) EXPECT_EQ(watching.Tick(second * kSecond), 0u);
-  EXPECT_THAT(watching.set_back.Troubles(), ElementsAre(HasSubstr("no majority without it")));
+  EXPECT_THAT(watching.replacer.Problems(), ElementsAre(HasSubstr("no majority without it")));
 
   TestMember old(coord::kFeatureLevelMin);
   old.group.Execute(coord::EncodeCommand({{}, coord::PublishMember{kForgetful, "n3", {"http://h3:2380"}, {}}}));

@@ -35,7 +35,7 @@ CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::O
 
 void CheckRunner::Tick() {
   tick_.Set(kCheckTickNs, [this] { Tick(); });
-  if (*proposing_ || !host_.present().now()) return;
+  if (*proposing_ || !host_.catch_up_state().now()) return;
   const coord::consul::Store& store = host_.machine().consul().store();
   const coord::ClusterView cluster = backend_.cluster();
   const bool leads = cluster.leader == cluster.self;

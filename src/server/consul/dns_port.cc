@@ -11,7 +11,7 @@ DnsPort::DnsPort(const Port::Context& context, const frontend::consul::Options& 
       pacer_(pacer),
       directory_(context.host.machine().consul(), authority,
                  {options.datacenter, options.node, settings.token, settings.only_passing,
-                  [&host = context.host] { return host.present().once(); }}),
+                  [&host = context.host] { return host.catch_up_state().once(); }}),
       responder_(settings, directory_, context.random.Next()) {}
 
 Status DnsPort::Listen(HostPort address, std::size_t connections_max) {

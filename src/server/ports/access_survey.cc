@@ -120,7 +120,7 @@ void AccessSurvey::Poll(std::uint64_t now_ns) {
 }
 
 void AccessSurvey::Refresh(std::uint64_t now_ns) {
-  if (now_ns < earliest_ns_ || !system_group_.present().once()) return;
+  if (now_ns < earliest_ns_ || !system_group_.catch_up_state().once()) return;
   earliest_ns_ = now_ns + kSurveyIntervalPerReplicaNs * manager_.replicas().all().size();
   Survey();
   LogNewFindings();

@@ -92,7 +92,7 @@ void Serving::Announce() const {
 void Serving::Look(std::uint64_t now) {
   reactors_->Look(now);
   access_->Poll(now);
-  pulse_->Look(now);
+  health_reporter_->Look(now);
   leaders_.See(member_->host.group().leadership().leader.value_or(ReplicaId()));
   peer_times_.Look(now, member_->transport);
   if (!quarantined()) space_endpoints_->Tick();
@@ -142,10 +142,10 @@ void Serving::OpenFronts() {
   recovery_.emplace(RecoveryReport::From(machine()));
   recovery_->IncludeSpaces([this] { return member_->spaces.ledgers().Problems(); });
   access_.emplace(config_, member_->host, member_->spaces.manager());
-  TakePulse();
+  StartHealthReporter();
   admin_ = std::make_unique<Admin>(
       Sources(),
-      StatusSources{config_, member_->host.backend(), meter_, *pulse_, *recovery_,
+      StatusSources{config_, member_->host.backend(), meter_, *health_reporter_, *recovery_,
                     [this] { return member_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
       member_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*space_router_));
   quarantine_notice_.Say("this member is quarantined because its state has diverged");
@@ -190,19 +190,19 @@ Status Serving::OpenConsul() {
   return Status::Ok();
 }
 
-void Serving::TakePulse() {
-  pulse_.emplace(health::Pulse::Sources{config_, member_->host.group(), member_->host.backend(), member_->transport,
+void Serving::StartHealthReporter() {
+  health_reporter_.emplace(health::HealthReporter::Sources{config_, member_->host.group(), member_->host.backend(), member_->transport,
                                         member_->node.transport, member_->memory, member_->node.disk, clock_,
                                         *reactors_, meter_, *recovery_, descriptors_.client_connections,
-                                        member_->is_disk_full, [this] { return Troubles(); },
+                                        member_->is_disk_full, [this] { return Problems(); },
                                         [this] { return member_->spaces.integrity().Report(); }, access_->report()});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
-    return health::EncodeVitals(pulse_->All());
+    return health::EncodeHealthReports(health_reporter_->All());
   });
   fronts_.etcd.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
-    return health::EncodeVitals(pulse_->AllForAnybody());
+    return health::EncodeHealthReports(health_reporter_->AllForAnybody());
   });
 }
 
@@ -219,7 +219,7 @@ MetricsSources Serving::Sources() {
           *frontend_,
           *recovery_,
           *reactors_,
-          [this] { return pulse_->Own(); },
+          [this] { return health_reporter_->Own(); },
           [this] {
             Exposition cross_space;
             cross_space_service_->AddMetrics(&cross_space);

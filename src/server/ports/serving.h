@@ -56,14 +56,14 @@ class Serving {
   Status Bind();       // probes are answered from here on, with what Say has said
   void Say(const std::string& words) { fronts_.admin.Say(words); }
   Status Open(Running member);
-  env::TransportListener& listener() { return pulse_->listener(); }  // in front of group 1
+  env::TransportListener& listener() { return health_reporter_->listener(); }  // in front of group 1
   Status StartDrivers();
   void Announce() const;
 
   Reactors& reactors() { return *reactors_; }
   void Look(std::uint64_t now);  // about every 100 ms
   void NoteJoiner(const HostPort& peer);
-  std::vector<std::string> Troubles() const { return space_endpoints_->Troubles(); }
+  std::vector<std::string> Problems() const { return space_endpoints_->Problems(); }
 
   void EndDrivers();
   void Close();  // REQUIRES that the reactors were stopped
@@ -77,7 +77,7 @@ class Serving {
   Status OpenConsul();
   std::size_t ZooKeeperDescriptors() const;
   std::size_t ConsulDescriptors() const;
-  void TakePulse();
+  void StartHealthReporter();
   MetricsSources Sources();
   // A quarantined member opens no port for clients, so that they fail over. Its admin port serves no data.
   bool quarantined() const { return member_->host.group().quarantined(); }
@@ -103,7 +103,7 @@ class Serving {
   std::optional<spaces::SpaceRouter> space_router_;
   std::optional<RecoveryReport> recovery_;
   std::optional<AccessSurvey> access_;
-  std::optional<health::Pulse> pulse_;
+  std::optional<health::HealthReporter> health_reporter_;
   Front quarantine_notice_;  // Stands in for the client port behind the admin port.
   std::unique_ptr<Admin> admin_;
   std::optional<Drivers> drivers_;

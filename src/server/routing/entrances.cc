@@ -6,7 +6,7 @@
 namespace quorate::server::spaces {
 namespace {
 
-constexpr std::uint64_t kChoresOfASecond = 10;
+constexpr std::uint64_t kTicksPerSecond = 10;
 
 class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSetObserver {
  public:
@@ -33,14 +33,14 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
 
   void Tick() override {
     relay_.Look();
-    if (++ticks_ % kChoresOfASecond != 0) return;
+    if (++ticks_ % kTicksPerSecond != 0) return;
     registry_.Look();
     services_.Look();
     if (ports_.TryAgain()) OnPortsChanged();
     WakeConsuls();
   }
 
-  std::vector<std::string> Troubles() const override { return ports_.Troubles(); }
+  std::vector<std::string> Problems() const override { return ports_.Problems(); }
 
   std::string Metrics() const override {
     const Accounts accounts = parts_.backends.accounts();
@@ -49,7 +49,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
               registry_.size());
     out.Gauge("quorate_spaces_watches", "Watches and waits for locks of these clients.",
               accounts.at("watches and waits in spaces"));
-    out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Troubles().size());
+    out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Problems().size());
     AddOffloadMetrics(&out);
     return out.Take();
   }

@@ -32,7 +32,7 @@ class SpaceEndpoints {
   virtual SpaceRegistry& registry() = 0;
   virtual Status Open() = 0;  // once the listener accepts, and the node's own ports are taken
   virtual void Tick() = 0;    // with the chores
-  virtual std::vector<std::string> Troubles() const = 0;
+  virtual std::vector<std::string> Problems() const = 0;
   virtual std::string Metrics() const = 0;
 };
 

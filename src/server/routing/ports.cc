@@ -89,8 +89,8 @@ Status Ports::Open(Port& port) {
 
 bool Ports::Try(Port& port) {
   const Status opened = Open(port);
-  if (!opened.ok() && port.trouble.empty()) LogWarn(opened.message() + "; trying again every second");
-  port.trouble = opened.message();
+  if (!opened.ok() && port.problem.empty()) LogWarn(opened.message() + "; trying again every second");
+  port.problem = opened.message();
   return opened.ok();
 }
 
@@ -108,10 +108,10 @@ std::vector<SpaceAddress> Ports::open() const {
   return all;
 }
 
-std::vector<std::string> Ports::Troubles() const {
+std::vector<std::string> Ports::Problems() const {
   std::vector<std::string> all;
   for (const auto& [title, port] : ports_) {
-    if (port.address == nullptr) all.push_back(port.trouble);
+    if (port.address == nullptr) all.push_back(port.problem);
   }
   return all;
 }

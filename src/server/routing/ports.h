@@ -26,7 +26,7 @@ class Ports {
   void Follow(const coord::SpaceTable& table);
   bool TryAgain();  // whether one more is open
   std::vector<SpaceAddress> open() const;
-  std::vector<std::string> Troubles() const;
+  std::vector<std::string> Problems() const;
 
  private:
   struct Port {
@@ -34,7 +34,7 @@ class Ports {
     GroupId group = {};                               // 0: it is of the flags
     std::shared_ptr<net::Address> address = nullptr;  // null: it is not open
     std::unique_ptr<consul::Datagrams> datagrams = nullptr;
-    std::string trouble = {};
+    std::string problem = {};
   };
 
   std::vector<ClientAddress> AddressesOf(const coord::SpacePort& port) const;

@@ -8,13 +8,13 @@
 namespace quorate::server::spaces {
 namespace {
 
-constexpr std::uint64_t kSplicePatienceNs = 10'000'000'000;  // for a beginning, and with who does not take its end
+constexpr std::uint64_t kSpliceTimeoutNs = 10'000'000'000;  // for a beginning, and with who does not take its end
 
 }  // namespace
 
 void Splice::Greet(Tell greeted) {
   greeted_ = std::move(greeted);
-  reactor_.Arm(*this, net::Reactor::NowNs() + kSplicePatienceNs);
+  reactor_.Arm(*this, net::Reactor::NowNs() + kSpliceTimeoutNs);
   OnReadable();
 }
 
@@ -31,7 +31,7 @@ std::string Splice::subject() const {
 
 void Splice::OnTimer() {
   if (pipe_ == nullptr || std::exchange(was_broken_, pipe_->broken())) return Close();
-  reactor_.Arm(*this, net::Reactor::NowNs() + kSplicePatienceNs);
+  reactor_.Arm(*this, net::Reactor::NowNs() + kSpliceTimeoutNs);
 }
 
 std::unique_ptr<net::Stream> Splice::Release() {

@@ -62,13 +62,13 @@ const char* RoleOfReplica(const fleet::ReplicaReport* report, const fleet::NodeF
   if (leads) return "leader";
   if (!wanted) return "leaving";
   if (report == nullptr) return node != nullptr && node->heard ? "arriving" : "unreachable";
-  if (!report->trouble.empty()) return "broken";
+  if (!report->problem.empty()) return "broken";
   return report->votes ? "follower" : "arriving";
 }
 
 // The keeper lets only so many move at once.
 bool WaitsToMove(coord::Space space, fleet::Nodes nodes) {
-  return fleet::Mend(space, nodes);
+  return fleet::FixPlacement(space, nodes);
 }
 
 const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, bool led, std::size_t voting) {
@@ -130,9 +130,9 @@ v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const
     replica.set_role(
         RoleOfReplica(report, fleet::FindNode(nodes, id), std::ranges::binary_search(space.wanted, id), id == leader));
     if (report == nullptr) continue;
-    replica.set_asleep(report->asleep);
+    replica.set_asleep(report->quiesced);
     replica.set_applied(report->applied.value);
-    replica.set_trouble(report->trouble);
+    replica.set_trouble(report->problem);
     info.set_load(std::max(info.load(), report->load));
     voting += report->votes ? 1 : 0;
   }

@@ -30,7 +30,7 @@ constexpr Measured kOfEachSpace[] = {
 
 bool HasCaughtUp(const fleet::Replica* replica) {
   const Figures figures = replica == nullptr ? Figures() : replica->figures();
-  return figures.votes && figures.present;
+  return figures.votes && figures.caught_up;
 }
 
 }  // namespace
@@ -57,7 +57,7 @@ std::string Overview::Metrics(bool by_name) const {
   out.Gauge("quorate_spaces", "of the fleet, without default", static_cast<double>(table.all().size()));
   out.Gauge("quorate_spaces_moving", "whose copies are on their way", moving);
   out.Gauge("quorate_spaces_without_majority", "of whose copies this node hears too few", without_majority);
-  out.Gauge("quorate_spaces_asleep", "of this node's copies", count(&Figures::asleep));
+  out.Gauge("quorate_spaces_asleep", "of this node's copies", count(&Figures::quiesced));
   out.Gauge("quorate_spaces_alarmed", "of this node's copies", count(&Figures::alarmed));
   out.Gauge("quorate_upgrade_spaces_behind", "whose copies here have yet to catch up", behind);
   out.Gauge("quorate_upgrade_spaces_depending", "that stand still while this node is away", depending);

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::uint64_t kJoinerCountsNs = 15 * kNsPerSecond;
 constexpr std::size_t kJoinersMax = 64;
-constexpr std::uint64_t kStepPatienceNs = 20 * kNsPerSecond;
+constexpr std::uint64_t kStepTimeoutNs = 20 * kNsPerSecond;
 constexpr std::uint64_t kStepAgainNs = 100'000'000;
 
 // Nothing: it cannot be read.
@@ -93,7 +93,7 @@ void Reconfig::Begin(const Asked& asked, const Done& done) {
                     if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
                     const bool written = std::get<coord::ZnodesChanged>(outcome->body).count > 0;
                     if (!written) return std::exchange(done_, nullptr)(overtaken);
-                    deadline_ns_ = context_.clock.MonotonicNs() + kStepPatienceNs;
+                    deadline_ns_ = context_.clock.MonotonicNs() + kStepTimeoutNs;
                     Proceed();
                   });
 }
@@ -192,7 +192,7 @@ void Reconfig::Proceed() {
   if (next == nullptr) return Finish(Code::kOk);
   roster_.Propose(next->command, [this](const Result<coord::CommandOutcome>& outcome) {
     const std::uint64_t now_ns = context_.clock.MonotonicNs();
-    if (outcome.ok()) deadline_ns_ = now_ns + kStepPatienceNs;
+    if (outcome.ok()) deadline_ns_ = now_ns + kStepTimeoutNs;
     if (now_ns < deadline_ns_) {  // the guards wait for who was added last
       timer_ = context_.executor.After(outcome.ok() ? 0 : kStepAgainNs, [this] { Proceed(); });
       return;

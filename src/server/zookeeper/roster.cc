@@ -114,20 +114,20 @@ void Roster::Tick() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
   if (context_.backend.cluster().leader != context_.config.self) followed_ns_ = now_ns;
   coord::Machine& machine = context_.host.machine();
-  if (now_ns < next_look_ns_ || !context_.host.present().now() || machine.feature_level() < coord::kZnodesLevel) return;
+  if (now_ns < next_look_ns_ || !context_.host.catch_up_state().now() || machine.feature_level() < coord::kZnodesLevel) return;
   if (machine.znodes().tree().importing()) {
     rewrite_ns_ = 0;  // the old ensemble's addresses are not to stand for long
     return;
   }
-  std::optional<coord::CommandBody> chore = FindChore();
-  next_look_ns_ = chore ? UINT64_MAX : now_ns + kBetweenLooksNs;
-  if (!chore) return;
-  Propose(*std::move(chore), [this](const Result<coord::CommandOutcome>& outcome) {
+  std::optional<coord::CommandBody> update = NextUpdate();
+  next_look_ns_ = update ? UINT64_MAX : now_ns + kBetweenLooksNs;
+  if (!update) return;
+  Propose(*std::move(update), [this](const Result<coord::CommandOutcome>& outcome) {
     next_look_ns_ = outcome.ok() ? 0 : context_.clock.MonotonicNs() + kBetweenLooksNs;
   });
 }
 
-std::optional<coord::CommandBody> Roster::FindChore() {
+std::optional<coord::CommandBody> Roster::NextUpdate() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
   const bool leads = context_.backend.cluster().leader == context_.config.self;
   Published published = Read();

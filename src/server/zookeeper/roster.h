@@ -49,7 +49,7 @@ class Roster {
 
  private:
   void Tick();
-  std::optional<coord::CommandBody> FindChore();
+  std::optional<coord::CommandBody> NextUpdate();
   std::optional<coord::AddMember> MissingObserver(const Servers& now) const;
   bool CorrectOwnClient(const Servers& now, ServerLines* lines) const;
 

@@ -4,61 +4,61 @@
 
 namespace quorate::sim {
 
-void Lives::Begin(ReplicaId member, const env::PeerLife& life, std::function<std::uint64_t()> position) {
+void RollbackDetector::Begin(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position) {
   One& one = members_[member];
   one.memory = env::PeerMemory(one.kept, [&one](const env::KnownPeers& known) { one.kept = known; });
-  one.life = life;
-  one.life.start = ++starts_;
+  one.info = info;
+  one.info.start = ++starts_;
   one.position = std::move(position);
 }
 
-void Lives::End(ReplicaId member) {
+void RollbackDetector::End(ReplicaId member) {
   members_[member].position = nullptr;
 }
 
-bool Lives::MayLink(ReplicaId a, ReplicaId b) {
+bool RollbackDetector::MayLink(ReplicaId a, ReplicaId b) {
   const bool one = Accepts(a, b);
   const bool other = Accepts(b, a);
   return one && other;
 }
 
 // Both live, so a call from a life before the known one is not late.
-bool Lives::Accepts(ReplicaId at, ReplicaId peer) {
-  if (Judge(members_[at].memory.of(peer), members_[peer].life) == env::PeerVerdict::kWelcome) return true;
+bool RollbackDetector::Accepts(ReplicaId at, ReplicaId peer) {
+  if (Judge(members_[at].memory.of(peer), members_[peer].info) == env::PeerVerdict::kWelcome) return true;
   Accuse(at, peer);
   return false;
 }
 
-void Lives::Accuse(ReplicaId at, ReplicaId peer) {
+void RollbackDetector::Accuse(ReplicaId at, ReplicaId peer) {
   members_[at].memory.Condemn(peer);
   refused_(peer);
 }
 
-void Lives::Linked(ReplicaId at, ReplicaId peer) {
+void RollbackDetector::Linked(ReplicaId at, ReplicaId peer) {
   One& one = members_[at];
-  one.memory.Met(peer, members_[peer].life);
+  one.memory.Met(peer, members_[peer].info);
   env::KnownPeers known = members_[peer].memory.all();
   known.erase(at);
   one.memory.Learn(known);
   welcomed_(peer);
 }
 
-std::uint64_t Lives::PositionOf(ReplicaId member) const {
+std::uint64_t RollbackDetector::PositionOf(ReplicaId member) const {
   const auto found = members_.find(member);
   return found == members_.end() || !found->second.position ? 0 : found->second.position();
 }
 
-void Lives::Told(ReplicaId at, ReplicaId peer, std::uint64_t position) {
+void RollbackDetector::Told(ReplicaId at, ReplicaId peer, std::uint64_t position) {
   members_[at].memory.Told(peer, position);
 }
 
-void Lives::Keep() {
+void RollbackDetector::Keep() {
   for (auto& [id, one] : members_) {
     if (one.position) one.memory.Keep();
   }
 }
 
-bool Lives::Knows(ReplicaId at, ReplicaId member, std::uint64_t position) const {
+bool RollbackDetector::Knows(ReplicaId at, ReplicaId member, std::uint64_t position) const {
   const auto one = members_.find(at);
   if (one == members_.end()) return false;
   const auto known = one->second.kept.find(member);

@@ -14,15 +14,15 @@
 
 namespace quorate::sim {
 
-class Lives {
+class RollbackDetector {
  public:
   // `refused`: a running member was told that it was set back. `welcomed`: another one has a link with it. Called from
   // the network's tasks.
-  Lives(std::function<void(ReplicaId)> refused, std::function<void(ReplicaId)> welcomed)
+  RollbackDetector(std::function<void(ReplicaId)> refused, std::function<void(ReplicaId)> welcomed)
       : refused_(std::move(refused)), welcomed_(std::move(welcomed)) {}
 
   // A process of the member begins; `position` until End.
-  void Begin(ReplicaId member, const env::PeerLife& life, std::function<std::uint64_t()> position);
+  void Begin(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position);
   void End(ReplicaId member);
 
   // Whether the two, both running, have nothing against each other.
@@ -41,7 +41,7 @@ class Lives {
   struct One {
     env::KnownPeers kept;
     env::PeerMemory memory;
-    env::PeerLife life;
+    env::IncarnationInfo info;
     std::function<std::uint64_t()> position;  // empty: it does not run
   };
 

@@ -26,8 +26,8 @@ void Nemesis::SetBack() {
 // Each of the others has noted since then that it was further. So whoever of them crashes, those who live remember.
 void Nemesis::SetBackWhenKnown(Member& victim, std::shared_ptr<const Member::Image> image, std::uint64_t until_ns) {
   if (stopped_ || cluster_.scheduler().now() > until_ns || victim.standing() != Standing::kMember) return;
-  const std::vector<Member*> present = Present();
-  const bool known = std::all_of(present.begin(), present.end(), [&](const Member* member) {
+  const std::vector<Member*> members = Present();
+  const bool known = std::all_of(members.begin(), members.end(), [&](const Member* member) {
     return member == &victim || cluster_.lives()->Knows(member->id(), victim.id(), image->position);
   });
   if (known && Whole()) {

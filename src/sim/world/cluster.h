@@ -43,7 +43,7 @@ class Cluster {
   Scheduler& scheduler() { return scheduler_; }
   Network& network() { return network_; }
   Monitor& monitor() { return monitor_; }
-  Lives* lives() { return lives_ ? &*lives_ : nullptr; }
+  RollbackDetector* lives() { return lives_ ? &*lives_ : nullptr; }
   // All there ever were, by id.
   const std::vector<std::unique_ptr<Member>>& members() const { return members_; }
   std::vector<Member*> WithStanding(Standing standing) const;
@@ -81,7 +81,7 @@ class Cluster {
   Monitor monitor_;
   SeededRandom random_;
   Network network_;
-  std::optional<Lives> lives_;
+  std::optional<RollbackDetector> lives_;
   std::vector<std::unique_ptr<Member>> members_;
   std::vector<std::function<void(ReplicaId)>> crash_hooks_;
   std::uint64_t crashes_ = 0;

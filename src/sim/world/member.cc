@@ -406,11 +406,11 @@ host::HostHooks Member::Surroundings() {
   host::HostHooks around;
   around.linked = [this] { return network_.LinkedWith(id()); };
   around.knows_level = options_.knows_level;
-  around.on_applied = around.on_present = [this] {
+  around.on_applied = around.on_caught_up = [this] {
     if (life_->book != nullptr) life_->book->OnApplied();
     if (options_.spaces) spaces().manager().OnApplied();
   };
-  around.chores = [this] { DoChores(); };
+  around.periodic_tasks = [this] { DoChores(); };
   around.observe = [this](coord::Machine& machine) {
     return ObserveMachine(id(), machine, monitor_, scheduler_, keyspace_);
   };

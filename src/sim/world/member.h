@@ -60,7 +60,7 @@ struct MemberOptions {
   bool by_table = false;  // it follows the member table
   bool spaces = false;
   std::uint64_t reactors = 0;  // to which they are lent
-  Lives* lives = nullptr;      // null: nobody remembers
+  RollbackDetector* lives = nullptr;      // null: nobody remembers
   // What a member's build understands, and what this one's first build does; a later life may have a newer one.
   std::function<std::uint32_t(ReplicaId)> knows_level;
   std::uint32_t first_level = coord::kFeatureLevelMax;

@@ -82,7 +82,7 @@ class Network {
   // Sees every frame that a member hands to a link, before anything happens to it.
   void set_tap(std::function<void(ReplicaId from, ReplicaId to, const Bytes& frame)> tap) { tap_ = std::move(tap); }
   // Asked before a link comes up, and told what travels over it; null: nobody remembers anybody's lives.
-  void set_lives(Lives* lives) { lives_ = lives; }
+  void set_lives(RollbackDetector* lives) { lives_ = lives; }
   // What `from` says reaches `to`.
   bool Hears(ReplicaId to, ReplicaId from) {
     const LinkId link = PairOf(to, from).current;
@@ -168,7 +168,7 @@ class Network {
   std::map<ReplicaId, Book> books_;
   std::map<ReplicaId, std::string> addresses_;  // where who has moved is reached
   std::function<void(ReplicaId, ReplicaId, const Bytes&)> tap_;
-  Lives* lives_ = nullptr;
+  RollbackDetector* lives_ = nullptr;
 };
 
 }  // namespace quorate::sim

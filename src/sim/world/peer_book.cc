@@ -26,7 +26,7 @@ PeerBook::PeerBook(ReplicaId self, members::MemberList* told, host::GroupHost& h
       told_(*told),
       host_(host),
       network_(network),
-      peers_(self, *told, host.group(), host.machine(), host.present(), executor,
+      peers_(self, *told, host.group(), host.machine(), host.catch_up_state(), executor,
              {[this](const members::MemberList& peers, const std::vector<ReplicaId>&) {
                 network_.SetBook(self_, BookOf(peers));
                 return Status();
@@ -40,11 +40,11 @@ PeerBook::PeerBook(ReplicaId self, members::MemberList* told, host::GroupHost& h
 }
 
 void PeerBook::Tick() {
-  network_.AdmitUnknown(self_, !host_.present().now());
+  network_.AdmitUnknown(self_, !host_.catch_up_state().now());
 }
 
 members::MemberList PeerBook::Tell() const {
-  return host_.present().now() ? host_.machine().members() : members::MemberList();
+  return host_.catch_up_state().now() ? host_.machine().members() : members::MemberList();
 }
 
 }  // namespace quorate::sim

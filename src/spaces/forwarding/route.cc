@@ -8,7 +8,7 @@
 namespace quorate::fleet::remote {
 namespace {
 
-constexpr std::uint64_t kPatienceTicks = 10;
+constexpr std::uint64_t kTimeoutTicks = 10;
 
 }  // namespace
 
@@ -51,7 +51,7 @@ ReplicaId Route::Best(const coord::Space* row) const {
     }
     // Each time from another one on, or the first two would take turns for ever.
     for (std::size_t i = 0; i < replicas->size(); ++i) {
-      const ReplicaId node = space_context.NodeOf((*replicas)[(i + ticks_ / kPatienceTicks) % replicas->size()]);
+      const ReplicaId node = space_context.NodeOf((*replicas)[(i + ticks_ / kTimeoutTicks) % replicas->size()]);
       if (may(node)) return node;
     }
   }
@@ -122,11 +122,11 @@ void Route::Tick() {
   if (channel_.strand().offloaded()) return;
   shunned_.erase(std::exchange(expected_, {}));
   if (!node_ && ticks_leaderless_ > 1) view_.leader = {};  // not while it only goes from one copy to the next
-  if (++ticks_ % kPatienceTicks == 0 || (!node_ && !entering_)) shunned_.clear();
-  if (entering_ && ++ticks_entering_ > kPatienceTicks) Shun(entering_);
+  if (++ticks_ % kTimeoutTicks == 0 || (!node_ && !entering_)) shunned_.clear();
+  if (entering_ && ++ticks_entering_ > kTimeoutTicks) Shun(entering_);
   // It may be cut off from the others, and this node not.
   ticks_leaderless_ = !node_ || (here() == nullptr && !view_.leader) ? ticks_leaderless_ + 1 : 0;
-  if (ticks_leaderless_ > kPatienceTicks) shunned_.insert(node_);
+  if (ticks_leaderless_ > kTimeoutTicks) shunned_.insert(node_);
   Look();
 }
 

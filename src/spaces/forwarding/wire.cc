@@ -211,7 +211,7 @@ static void Pass(Wire& wire, coord::LeaseInfo& lease) {
   wire(lease.id, lease.granted_ttl, lease.remaining_ttl, lease.keys);
 }
 static void Pass(Wire& wire, coord::StatusInfo& status) {
-  wire(status.size_bytes, status.alarms, status.troubles, status.quota_bytes);
+  wire(status.size_bytes, status.alarms, status.problems, status.quota_bytes);
 }
 static void Pass(Wire& wire, coord::AuthState& auth) {
   wire(auth.enabled, auth.revision);

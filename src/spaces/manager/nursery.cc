@@ -191,7 +191,7 @@ void SpaceRestorer::Tick() {
     if (wanted && context_.now_ns() < restore->fed_ns + kWiltsAfterNs) continue;
     GiveUp(group, Status::Unavailable(wanted ? "the rest of its snapshot does not come" : "it was deleted"));
   }
-  if (awaited_ != 0 || !context_.TableIsOfThisLife() || settled_at_ == context_.table().changes()) return;
+  if (awaited_ != 0 || !context_.IsTableReplayed() || settled_at_ == context_.table().changes()) return;
   settled_at_ = context_.table().changes();
   for (const auto& [group, row] : context_.table().all()) {
     if (row.phase != coord::Space::Phase::kRestoring) continue;

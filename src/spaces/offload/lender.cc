@@ -90,7 +90,7 @@ void SpaceScheduler::Follow(GroupId group, SpaceState& state) {
   if (space.strand().TakeWasKept()) state.rest_ticks = context_.space_context.options.offload.rest_ticks;
   if (state.rest_ticks > 0) {
     --state.rest_ticks;
-  } else if (reactor != 0 && !space.strand().kept() && context_.space_context.TableIsOfThisLife() && IsSteady(space)) {
+  } else if (reactor != 0 && !space.strand().kept() && context_.space_context.IsTableReplayed() && IsSteady(space)) {
     space.server().replica()->Offload(*reactors_[reactor - 1], [&space] { space.OnApplied(); });
     state.offloaded_to = reactor;
     ++offload_count_;

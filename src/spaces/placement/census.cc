@@ -7,8 +7,8 @@
 template <>
 inline constexpr auto quorate::coord::kFields<quorate::fleet::ReplicaReport> = [] {
   using R = fleet::ReplicaReport;
-  return std::tuple(&R::group, &R::replica, &R::leads, &R::votes, &R::asleep, &R::alarmed, &R::term, &R::applied,
-                    &R::revision, &R::size_bytes, &R::load, &R::trouble);
+  return std::tuple(&R::group, &R::replica, &R::leads, &R::votes, &R::quiesced, &R::alarmed, &R::term, &R::applied,
+                    &R::revision, &R::size_bytes, &R::load, &R::problem);
 }();
 
 namespace quorate::fleet {
@@ -46,7 +46,7 @@ std::vector<ReplicaReport> StatusCollector::Own(GroupId only) const {
   }
   for (const auto& [group, broken] : replicas_.broken()) {
     if (only && group != only) continue;
-    reports.push_back({.group = group, .replica = broken.spec.self, .trouble = broken.why.message()});
+    reports.push_back({.group = group, .replica = broken.spec.self, .problem = broken.why.message()});
   }
   return reports;
 }

@@ -70,7 +70,7 @@ void ReplicaRepairer::Tick() {
     if (node.heard || !heard_ns_.contains(node.id)) heard_ns_[node.id] = context_.now_ns();
   }
   host::GroupHost& first = context_.first_group;
-  if (awaited_ != 0 || first.backend().cluster().leader != context_.self || !first.present().now()) return;
+  if (awaited_ != 0 || first.backend().cluster().leader != context_.self || !first.catch_up_state().now()) return;
   if (members.empty() || (members == passed_members_ && context_.table().changes() == passed_changes_)) return;
   passed_members_ = std::move(members);
   passed_changes_ = context_.table().changes();
@@ -94,7 +94,7 @@ void ReplicaRepairer::Pass() {
     if (row.phase != coord::Space::Phase::kServing || moving >= context_.table().policy().moves_at_once) continue;
     if (!row.moving() && !MajorityIsHeard(row.voters, all)) continue;  // it could teach nobody
     coord::Space space = row;
-    if (!Mend(space, all)) continue;
+    if (!FixPlacement(space, all)) continue;
     ++moving;
     LogInfo("the copies of space " + space.name + " are to be on " + NamesOf(space.wanted, all));
     context_.Put(std::move(space), Await());

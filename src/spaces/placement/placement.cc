@@ -125,7 +125,7 @@ void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node) {
   InsertSorted(space.wanted, coord::MakeReplicaId(to_node, ++space.generation));
 }
 
-bool Mend(coord::Space& space, Nodes& nodes) {
+bool FixPlacement(coord::Space& space, Nodes& nodes) {
   const std::vector<ReplicaId> before = space.wanted;
   const auto add = [&](ReplicaId instead_of) {
     const NodeFacts* node = BestNode(space, instead_of, nodes);

@@ -41,6 +41,6 @@ Status CheckCapacity(const coord::Space& space, const Nodes& nodes);
 Status PlaceFirst(coord::Space& space, const Nodes& nodes);
 void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node);
 // Towards what it asks for, as far as the nodes allow now; their `copies` follow. False: it is as before.
-bool Mend(coord::Space& space, Nodes& nodes);
+bool FixPlacement(coord::Space& space, Nodes& nodes);
 
 }  // namespace quorate::fleet

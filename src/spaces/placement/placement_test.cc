@@ -52,13 +52,13 @@ TEST(Placement, ADeadNodesCopyIsGivenUpOnlyForAnother) {
   nodes[0].heard = false;
   coord::Space space = On("123");
   space.distinct_zones = true;
-  EXPECT_FALSE(Mend(space, nodes));
+  EXPECT_FALSE(FixPlacement(space, nodes));
   nodes[3].zone = "a";
-  ASSERT_TRUE(Mend(space, nodes));
+  ASSERT_TRUE(FixPlacement(space, nodes));
   EXPECT_EQ(NodeTags(space.wanted), "234");
   EXPECT_EQ(NodeTags(space.leaving), "1");
   EXPECT_EQ(coord::GenerationOf(space.wanted.back()), 2u);
-  EXPECT_FALSE(Mend(space, nodes));
+  EXPECT_FALSE(FixPlacement(space, nodes));
 }
 
 TEST(Placement, RepairDoesNotMoveAReplicaToAQuarantinedNode) {
@@ -67,9 +67,9 @@ TEST(Placement, RepairDoesNotMoveAReplicaToAQuarantinedNode) {
   nodes[0].heard = false;
   nodes[3].quarantined = true;
   coord::Space space = On("123");
-  EXPECT_FALSE(Mend(space, nodes));
+  EXPECT_FALSE(FixPlacement(space, nodes));
   nodes[3].quarantined = false;
-  EXPECT_TRUE(Mend(space, nodes));
+  EXPECT_TRUE(FixPlacement(space, nodes));
 }
 
 TEST(Placement, ANodeGetsNoCopyWhileItsFormerOneLeaves) {
@@ -77,13 +77,13 @@ TEST(Placement, ANodeGetsNoCopyWhileItsFormerOneLeaves) {
   coord::Space space = On("123");
   nodes[1].heard = false;
   space.replica_count = 2;
-  ASSERT_TRUE(Mend(space, nodes));
+  ASSERT_TRUE(FixPlacement(space, nodes));
   EXPECT_EQ(NodeTags(space.leaving), "2");
   nodes[1].heard = true;
   space.replica_count = 3;
-  EXPECT_FALSE(Mend(space, nodes));
+  EXPECT_FALSE(FixPlacement(space, nodes));
   space.leaving.clear();
-  ASSERT_TRUE(Mend(space, nodes));
+  ASSERT_TRUE(FixPlacement(space, nodes));
   EXPECT_EQ(space.wanted.back(), coord::MakeReplicaId(ReplicaId(2), 3));
 }
 

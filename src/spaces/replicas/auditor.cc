@@ -146,7 +146,7 @@ void ReplicaAuditor::OnLinkDown(ReplicaId node) {
 
 // While the node replays its log, the table can gain the rows of spaces that have been deleted since.
 void ReplicaAuditor::OnTableChanged() {
-  if (!context_.TableIsOfThisLife()) UnsettleAll();
+  if (!context_.IsTableReplayed()) UnsettleAll();
 }
 
 void ReplicaAuditor::OnReplicaStopping(Replica& replica) {

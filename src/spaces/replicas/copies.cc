@@ -59,7 +59,7 @@ void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal why) {
 // ---- following the table
 
 void ReplicaSet::Look() {
-  const Seen now{context_.table().changes(), context_.first_group.machine().feature_level(), context_.TableIsOfThisLife()};
+  const Seen now{context_.table().changes(), context_.first_group.machine().feature_level(), context_.IsTableReplayed()};
   if ((now == seen_ && !look_again_) || alive_ == nullptr) return;
   const Seen before = std::exchange(seen_, now);
   look_again_ = false;
@@ -70,7 +70,7 @@ void ReplicaSet::Look() {
       Find(group)->Follow(*space);
     }
   }
-  if (now.of_this_life || QUORATE_BUG(fleet_copy_returns_under_its_id)) Follow();
+  if (now.replayed || QUORATE_BUG(fleet_copy_returns_under_its_id)) Follow();
   if (now == before) return;
   for (ReplicaSetObserver* observer : observers_) observer->OnTableChanged();
 }

@@ -101,7 +101,7 @@ class ReplicaSet final : private ChannelListener {
   struct Seen {
     std::uint64_t changes = 0;
     std::uint32_t level = 0;
-    bool of_this_life = false;
+    bool replayed = false;
     friend bool operator==(const Seen&, const Seen&) = default;
   } seen_;
   std::map<GroupId, std::uint64_t> followed_;  // the version of its row that each running copy was shown

@@ -44,7 +44,7 @@ Status Replica::Start(Sinks sinks) {
     Stir();
     strand_->offloaded() ? on_applied_away_() : on_applied(*this);
   };
-  host_hooks.chores = [this] {
+  host_hooks.periodic_tasks = [this] {
     Stir();
     MeetMembers();
     if (!strand_->offloaded()) reconciler_->Tick();
@@ -170,7 +170,7 @@ void Replica::KeepLast(Done done) {
 // ---- lending
 
 bool Replica::IsSteady() const {
-  return serves() && host_->present().now() && !keeping_ && reconciler_->IsSettled();
+  return serves() && host_->catch_up_state().now() && !keeping_ && reconciler_->IsSettled();
 }
 
 void Replica::Offload(env::Executor& reactor, std::function<void()> on_applied) {
@@ -206,19 +206,19 @@ Replica::Figures Replica::Look() const {
            .replica = spec_.self,
            .leads = leads(),
            .votes = serves(),
-           .asleep = status.asleep,
+           .quiesced = status.asleep,
            .alarmed = !machine.alarms().empty(),
            .term = status.leadership.ballot.number,
            .applied = status.applied,
            .revision = machine.revision(),
            .size_bytes = machine.size_bytes(),
-           .trouble = withdrawal_ == Withdrawal::kDiverged ? "its state has diverged; run quorate doctor" : ""},
+           .problem = withdrawal_ == Withdrawal::kDiverged ? "its state has diverged; run quorate doctor" : ""},
           strand_->offloaded() ? LocalHashesOf(host_->group()) : LocalHashes(),
-          host_->present().now(),
+          host_->catch_up_state().now(),
           machine.backlog_bytes(),
           RequestsIn(status),
           reads_,
-          host_->present().once(),
+          host_->catch_up_state().once(),
           machine.auth().enabled(),
           host_->machine().znodes().tree().HasAcls()};
 }
@@ -252,7 +252,7 @@ bool Replica::Measure() {
   if (strand_->offloaded()) {
     requests_ = reported_.requests;
   } else if (std::exchange(stirred_, false)) {
-    requests_ = serves() && host_->present().now() ? RequestsOf(*host_) : 0;
+    requests_ = serves() && host_->catch_up_state().now() ? RequestsOf(*host_) : 0;
   }
   load_sum_ = load_sum_ * (kLoadSeconds - 1) / kLoadSeconds + (before == 0 || requests_ == 0 ? 0 : requests_ - before);
   return strand_->offloaded() || load_sum_ != 0;

@@ -36,7 +36,7 @@ class Replica {
   };
   struct Figures : ReplicaReport {
     LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
-    bool present = false;
+    bool caught_up = false;
     std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
     bool caught_up_once = false, users = false, znode_acls = false;
   };

@@ -15,14 +15,14 @@ struct ReplicaReport {
   ReplicaId replica;
   bool leads = false;
   bool votes = false;  // It is a voter, has loaded its state, and is not withdrawn.
-  bool asleep = false;
+  bool quiesced = false;
   bool alarmed = false;
   std::uint64_t term = 0;
   LogIndex applied = {};
   Revision revision = 0;
   std::uint64_t size_bytes = 0;
   std::uint64_t load = 0;    // entries and read barriers a second
-  std::string trouble = {};  // why it does not run or serve
+  std::string problem = {};  // why it does not run or serve
 };
 
 using Reports = std::map<GroupId, std::vector<ReplicaReport>>;

@@ -10,7 +10,7 @@ namespace {
 
 constexpr char kChannelMark = 'c';  // where the frames of replica/peer_message.h have their version
 constexpr std::size_t kHeadBytes = 2;
-constexpr std::uint64_t kPatientBeats = 5;
+constexpr std::uint64_t kHalfRateThreshold = 5;
 constexpr std::string_view kBusyBody = "b";
 
 }  // namespace
@@ -35,7 +35,7 @@ Writer Router::Frame(Channel channel, std::size_t body_bytes) {
 // Beats are counted, not time: a node that was itself held up blames nobody. Who talks with this node in group 1
 // hears from it there. Each beat wakes both ends, so with patience enough every other one is left out.
 void Router::Beat() {
-  const std::uint64_t every = silent_after_ >= kPatientBeats ? 2 : 1;
+  const std::uint64_t every = silent_after_ >= kHalfRateThreshold ? 2 : 1;
   for (auto& [node_tag, peer] : peers_) {
     if (!peer.link) continue;
     if (std::exchange(peer.talks, false)) {

@@ -62,10 +62,10 @@ TEST_F(RouterTest, SilenceIsCountedAlsoForWhoTalked) {
 }
 
 TEST_F(RouterTest, WithPatienceEnoughEveryOtherBeatIsLeftOut) {
-  Router patient(*this, 5);
-  patient.Start(first_group_);
-  patient.OnLinkUp(kOther, LinkId(1), Incarnation(1));
-  for (int beat = 0; beat < 6; ++beat) patient.Beat();
+  Router slow_router(*this, 5);
+  slow_router.Start(first_group_);
+  slow_router.OnLinkUp(kOther, LinkId(1), Incarnation(1));
+  for (int beat = 0; beat < 6; ++beat) slow_router.Beat();
   EXPECT_EQ(beaten_.size(), 3u);
 }
 

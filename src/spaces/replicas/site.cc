@@ -9,7 +9,7 @@ namespace quorate::fleet {
 
 SpaceManagerOptions OptionsForSpaces(host::HostOptions of_first_group) {
   constexpr std::uint64_t kMiB = 1 << 20;
-  constexpr std::uint64_t kHeartbeatsUntilSleep = 4;
+  constexpr std::uint64_t kHeartbeatsUntilQuiesce = 4;
   const auto at_most = [](std::uint64_t& amount, std::uint64_t most) { amount = std::min(amount, most); };
   SpaceManagerOptions options;
   options.host = std::move(of_first_group);
@@ -18,7 +18,7 @@ SpaceManagerOptions OptionsForSpaces(host::HostOptions of_first_group) {
   options.host.feature_level_delay_ns = 0;
   replica::GroupOptions& group = options.host.group;
   group.on_removed = nullptr;
-  group.sleep_after_ticks = kHeartbeatsUntilSleep * group.core.heartbeat_ticks;
+  group.sleep_after_ticks = kHeartbeatsUntilQuiesce * group.core.heartbeat_ticks;
   at_most(group.core.inflight_bytes_max, kMiB);
   at_most(group.core.log_cache_bytes, kMiB / 8);
   at_most(group.apply_queue_bytes_max, 16 * kMiB);

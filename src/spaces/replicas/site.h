@@ -67,7 +67,7 @@ struct SpaceContext {
   }
   // The table is no older than anything that this node has ever acted on. After a start it is, until its log was
   // executed again.
-  bool TableIsOfThisLife() const { return first_group.present().once(); }
+  bool IsTableReplayed() const { return first_group.catch_up_state().once(); }
   std::uint64_t now_ns() const { return node.clock.MonotonicNs(); }
   bool Hears(ReplicaId node_or_replica) const {
     return coord::NodeTagOf(node_or_replica) == coord::NodeTagOf(self) || router.Hears(node_or_replica);

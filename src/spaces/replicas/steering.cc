@@ -62,7 +62,7 @@ bool Reconciler::MembersAreWanted() const {
 }
 
 void Reconciler::Tick() {
-  if (awaiting_ || !replica_.host().present().now() || context_.now_ns() < rest_until_ns_) return;
+  if (awaiting_ || !replica_.host().catch_up_state().now() || context_.now_ns() < rest_until_ns_) return;
   coord::Backend& own = replica_.host().backend();
   switch (Next()) {
     case Step::kNone:
@@ -115,7 +115,7 @@ bool Reconciler::NewcomersHaveLoaded() {
                             done = Await([this] { to_load_.reached = true; })](Reports reports) {
     const auto has_loaded = [&](ReplicaId replica) {
       return std::ranges::any_of(reports[group], [&](const ReplicaReport& one) {
-        return one.replica == replica && one.applied >= index && one.trouble.empty();
+        return one.replica == replica && one.applied >= index && one.problem.empty();
       });
     };
     const bool enough = std::ranges::all_of(newcomers, has_loaded) &&

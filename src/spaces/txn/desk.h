@@ -22,7 +22,7 @@ namespace quorate::fleet::across {
 using namespace coord::across;
 
 inline constexpr std::uint64_t kMs = 1'000'000;
-inline constexpr std::uint64_t kPatienceNs = 2'000 * kMs;  // with one request to one space
+inline constexpr std::uint64_t kRequestTimeoutNs = 2'000 * kMs;  // with one request to one space
 
 using Replied = std::function<void(const Result<std::string>&)>;
 
@@ -41,7 +41,7 @@ class TransactionContext {
   void LetGoOfUnused();
   bool MayHaveUsers(GroupId group) { return BackendOf(group).cluster().auth_enabled; }  // as far as this node knows
 
-  coord::RequestContext AsServer() const { return {now_ns() + kPatienceNs, coord::ServerIdentity()}; }
+  coord::RequestContext AsServer() const { return {now_ns() + kRequestTimeoutNs, coord::ServerIdentity()}; }
   std::uint64_t now_ns() const { return space_context.now_ns(); }
   std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(space_context.node.clock.WallNs()) / kMs; }
   std::string NameOf(GroupId group) const;

@@ -116,7 +116,7 @@ class Closing final : public std::enable_shared_from_this<Closing> {
 
  private:
   void Look() {
-    VisitIntentLocks(context_, unsettled_, context_.now_ns() + kPatienceNs, std::bind_front(&Closing::Note, this),
+    VisitIntentLocks(context_, unsettled_, context_.now_ns() + kRequestTimeoutNs, std::bind_front(&Closing::Note, this),
               [this, self = shared_from_this()](const Status& why_not) {
                 if (unsettled_.empty() || (!why_not.ok() && context_.now_ns() >= limit_ns_)) return done_(why_not);
                 context_.After(kDrainLookNs, [self] { self->Round(); });

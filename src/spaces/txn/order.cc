@@ -88,7 +88,7 @@ PendingTransactionPtr PendingTransaction::Take(TransactionContext& context, Outb
 }
 
 coord::RequestContext PendingTransaction::ContextFor(std::size_t place) const {
-  return {terms.mode == CommitMode::kAlone ? deadline_ns : std::min(deadline_ns, context.now_ns() + kPatienceNs),
+  return {terms.mode == CommitMode::kAlone ? deadline_ns : std::min(deadline_ns, context.now_ns() + kRequestTimeoutNs),
           shares[place].who};
 }
 

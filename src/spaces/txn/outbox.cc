@@ -39,7 +39,7 @@ void Outbox::Flush() {
   for (auto& [group, batch] : std::exchange(due_, {})) {
     AddForgotten(group, &batch);
     if (!batch.steps.empty())
-      Propose(group, std::make_shared<const Batch>(std::move(batch)), context_.now_ns() + kPatienceNs);
+      Propose(group, std::make_shared<const Batch>(std::move(batch)), context_.now_ns() + kRequestTimeoutNs);
   }
 }
 

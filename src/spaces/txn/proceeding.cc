@@ -11,7 +11,7 @@ void Proceeding::GoOn() {
 }
 
 void Proceeding::Send(const txn::Attempt::Request& request) {
-  using Trouble = txn::Attempt::Trouble;
+  using Problem = txn::Attempt::RequestError;
   const GroupId group = terms_.groups[request.place];
   if (request.move.verb == Move::Verb::kPrepare) return Prepare(request);
   if (request.move.verb == Move::Verb::kForget) return outbox_.Forget(group, terms_.attempt);
@@ -21,7 +21,7 @@ void Proceeding::Send(const txn::Attempt::Request& request) {
                    if (IsCommitted(settled->state.stage)) OnCommitted(request.place, settled->revision);
                    attempt_.On(request, settled->state);
                  } else {
-                   attempt_.On(request, IsDeleted(settled.status()) ? Trouble::kLost : Trouble::kSilent);
+                   attempt_.On(request, IsDeleted(settled.status()) ? Problem::kLost : Problem::kSilent);
                  }
                  GoOn();
                });

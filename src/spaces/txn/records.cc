@@ -123,7 +123,7 @@ void PrepareUnder(const txn::RecordName& record, const PendingTransactionPtr& pe
     terms.mode = CommitMode::kRecord;
     terms.id = IdOf(record);
     terms.made_ms = std::max<std::uint64_t>(now->entry.begun_ms, 1);
-    terms.patient = true;
+    terms.may_wait = true;
     PrepareNext(pending, std::make_shared<std::vector<Vote>>());
   });
 }

@@ -18,7 +18,7 @@ class Asking final : public Proceeding {
  public:
   explicit Asking(const PendingTransactionPtr& pending)
       : Proceeding(pending->outbox, pending->terms,
-                   txn::Attempt::ForCoordinator(pending->shares.size(), pending->terms.mode == CommitMode::kClassic, pending->terms.patient,
+                   txn::Attempt::ForCoordinator(pending->shares.size(), pending->terms.mode == CommitMode::kClassic, pending->terms.may_wait,
                                           pending->first_place)),
         pending_(pending),
         votes_(pending->shares.size()) {
@@ -27,7 +27,7 @@ class Asking final : public Proceeding {
   }
 
  private:
-  using Trouble = txn::Attempt::Trouble;
+  using Problem = txn::Attempt::RequestError;
 
   void Prepare(const txn::Attempt::Request& request) override {
     pending_->Prepare(request.place, terms_, [this, self = shared_from_this(), request](Result<Vote> vote) {
@@ -38,7 +38,7 @@ class Asking final : public Proceeding {
 
   void OnVote(const txn::Attempt::Request& request, Vote vote) {
     ++(vote.repeated ? repeats_ : yeses_);
-    vote.repeated ? attempt_.On(request, Trouble::kRefused) : attempt_.On(request, vote.state);
+    vote.repeated ? attempt_.On(request, Problem::kRefused) : attempt_.On(request, vote.state);
     if (!vote.state.compares_hold) terms_.compares_failed = true;
     votes_[request.place] = std::move(vote);
   }
@@ -47,10 +47,10 @@ class Asking final : public Proceeding {
     if (why_.ok() || why.code() != StatusCode::kUnavailable) why_ = why;  // what lasts says more than what passes
     const bool perhaps = coord::MayHaveHappened(why) || IsDeleted(why);
     vote_unheard_ = vote_unheard_ || coord::MayHaveHappened(why);
-    attempt_.On(request, perhaps ? Trouble::kSilent : Trouble::kRefused);
+    attempt_.On(request, perhaps ? Problem::kSilent : Problem::kRefused);
   }
 
-  bool IsUrgent() const override { return pending_->revisions || terms_.patient || attempt_.outcome() != Stage::kFirst; }
+  bool IsUrgent() const override { return pending_->revisions || terms_.may_wait || attempt_.outcome() != Stage::kFirst; }
 
   void OnCommitted(std::size_t place, Revision revision) override {
     if (awaits_revisions_) votes_[place].revision = revision;
@@ -74,7 +74,7 @@ class Asking final : public Proceeding {
           Status::FailedPrecondition("quorate: transaction " + pending.id +
                                      " has run before, but one of its spaces was restored or made anew since"));
     }
-    pending.terms.patient = repeats_ == 0 && coord::ReasonOf(why_) == coord::Reason::kHeld;
+    pending.terms.may_wait = repeats_ == 0 && coord::ReasonOf(why_) == coord::Reason::kHeld;
     pending.Retry(why_.ok() ? coord::errors::AttemptOvertaken() : why_, [again = pending_] { Try(again); });
   }
 
@@ -138,7 +138,7 @@ void AfterRound(const std::shared_ptr<Reading>& reading) {
   if (!reading->changed || (alone && reading->votes.front().state.sealed) || QUORATE_BUG(across_reader_sees_half))
     return pending.Answer(reading->votes);
   if (++reading->overtaken < kOvertakenReadsMax) return ReadRound(reading);
-  pending.terms.patient = true;
+  pending.terms.may_wait = true;
   alone ? TryAlone(reading->pending) : Try(reading->pending);
 }
 

@@ -19,7 +19,7 @@
 
 namespace quorate::drivers {
 
-inline constexpr int kPatienceSeconds = 10;
+inline constexpr int kTimeoutSeconds = 10;
 
 using dtx::DatabaseConfig;
 using dtx::DatabaseHost;
@@ -50,7 +50,7 @@ class Database {
   // NOT_FOUND: it says that there is none, which only a later list can prove.
   virtual Status End(const txn::Prepared& branch, bool commit) = 0;
   // `patience_seconds`: for each statement, in the place of kPatienceSeconds.
-  virtual Result<std::unique_ptr<Session>> Open(int patience_seconds) = 0;
+  virtual Result<std::unique_ptr<Session>> Open(int timeout_seconds) = 0;
 };
 
 // Tries the hosts in turn, starting at `*primary`, and stores the index of the first host that `connect` accepts there.

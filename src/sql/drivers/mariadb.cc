@@ -31,12 +31,12 @@ Status StatusOf(unsigned code, const char* why) {
   return code == kUnknownXid ? Status::NotFound(why) : Status::FailedPrecondition(why);
 }
 
-Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& host, int patience_seconds) {
+Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& host, int timeout_seconds) {
   Connection connection(mysql_init(nullptr));
   if (connection == nullptr) return Status::ResourceExhausted("no memory for a connection");
-  const auto patience = static_cast<unsigned>(patience_seconds);
+  const auto timeout = static_cast<unsigned>(timeout_seconds);
   for (const mysql_option option : {MYSQL_OPT_CONNECT_TIMEOUT, MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT})
-    mysql_optionsv(connection.get(), option, &patience);
+    mysql_optionsv(connection.get(), option, &timeout);
   mysql_optionsv(connection.get(), MYSQL_SET_CHARSET_NAME, "utf8mb4");  // of the steps file
   if (!config.ca_file.empty()) {
     const my_bool verify = 1;
@@ -82,9 +82,9 @@ Status RefuseReplica(MYSQL* connection) {
       "the server is a standby (read_only is on): add the primary to `host` in the file of databases");
 }
 
-Result<Connection> FindPrimary(const DatabaseConfig& config, std::size_t* primary, int patience_seconds) {
+Result<Connection> FindPrimary(const DatabaseConfig& config, std::size_t* primary, int timeout_seconds) {
   return ConnectToPrimary(config.hosts, primary, [&](const DatabaseHost& host) -> Result<Connection> {
-    Result<Connection> connection = Connect(config, host, patience_seconds);
+    Result<Connection> connection = Connect(config, host, timeout_seconds);
     if (connection.ok()) RETURN_IF_ERROR(RefuseReplica(connection->get()));
     return connection;
   });
@@ -225,8 +225,8 @@ class MariaDb final : public Database {
     return connection_ != nullptr && mysql_errno(connection_.get()) == kWroteNothing ? Status::Ok() : ended;
   }
 
-  Result<std::unique_ptr<Session>> Open(int patience_seconds) override {
-    Result<Connection> connection = FindPrimary(config_, &primary_, patience_seconds);
+  Result<std::unique_ptr<Session>> Open(int timeout_seconds) override {
+    Result<Connection> connection = FindPrimary(config_, &primary_, timeout_seconds);
     if (!connection.ok()) return connection.status();
     // Outside strict mode the server cuts or replaces values that a column cannot store, and only warns.
     RETURN_IF_ERROR(Ask(connection->get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
@@ -243,7 +243,7 @@ class MariaDb final : public Database {
  private:
   Result<Rows> Run(const std::string& text) {
     if (connection_ == nullptr) {
-      Result<Connection> connection = FindPrimary(config_, &primary_, kPatienceSeconds);
+      Result<Connection> connection = FindPrimary(config_, &primary_, kTimeoutSeconds);
       if (!connection.ok()) return connection.status();
       connection_ = *std::move(connection);
     }

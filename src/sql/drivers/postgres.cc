@@ -34,7 +34,7 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
     values.push_back(value.c_str());
   };
   const std::string port = host.port == 0 ? "" : std::to_string(host.port);
-  const std::string patience = std::to_string(kPatienceSeconds);
+  const std::string timeout = std::to_string(kTimeoutSeconds);
   const std::string name = "quorate";
   const std::string encoding = "UTF8";  // of the steps file; the server converts to its own encoding, or refuses
   const std::string verify = config.ca_file.empty() ? "" : "verify-full";
@@ -49,7 +49,7 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   add("sslcert", config.cert_file);
   add("sslkey", config.key_file);
   add("sslmode", verify);
-  add("connect_timeout", patience);
+  add("connect_timeout", timeout);
   add("keepalives_idle", probe);
   add("keepalives_interval", probe);
   add("keepalives_count", probe);
@@ -65,7 +65,7 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
 }
 
 // The last answer to what was sent. A server that stands still keeps no timeout, and its kernel answers every probe.
-Result<Rows> Receive(PGconn* connection, int patience_seconds) {
+Result<Rows> Receive(PGconn* connection, int timeout_seconds) {
   const auto give_up = [connection](const char* why) {
     ::shutdown(PQsocket(connection), SHUT_RDWR);
     return Status::Unavailable(why);
@@ -73,7 +73,7 @@ Result<Rows> Receive(PGconn* connection, int patience_seconds) {
   for (Rows last;;) {
     while (PQisBusy(connection) == 1) {
       pollfd socket{PQsocket(connection), POLLIN, 0};
-      if (::poll(&socket, 1, patience_seconds * 1'000) == 0) return give_up("it did not answer");
+      if (::poll(&socket, 1, timeout_seconds * 1'000) == 0) return give_up("it did not answer");
       if (PQconsumeInput(connection) == 0) return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
     }
     Rows next(PQgetResult(connection));
@@ -93,8 +93,8 @@ bool Send(PGconn* connection, const Statement& statement) {
                            nullptr, nullptr, 0) == 1;
 }
 
-Result<Rows> ReceiveRows(PGconn* connection, int patience_seconds) {
-  Result<Rows> rows = Receive(connection, patience_seconds);
+Result<Rows> ReceiveRows(PGconn* connection, int timeout_seconds) {
+  Result<Rows> rows = Receive(connection, timeout_seconds);
   if (!rows.ok()) return rows;
   const ExecStatusType status = PQresultStatus(rows->get());
   if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK || status == PGRES_EMPTY_QUERY) return rows;
@@ -105,9 +105,9 @@ Result<Rows> ReceiveRows(PGconn* connection, int patience_seconds) {
   return Status::FailedPrecondition(why);
 }
 
-Result<Rows> Ask(PGconn* connection, const Statement& statement, int patience_seconds = kPatienceSeconds) {
+Result<Rows> Ask(PGconn* connection, const Statement& statement, int timeout_seconds = kTimeoutSeconds) {
   if (!Send(connection, statement)) return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
-  return ReceiveRows(connection, patience_seconds);
+  return ReceiveRows(connection, timeout_seconds);
 }
 
 // Statements that take no parameters, such as PREPARE TRANSACTION: names are quoted here.
@@ -138,13 +138,13 @@ Status RunAsRole(PGconn* connection, const std::string& role, const std::string&
   if (PQenterPipelineMode(connection) != 1) return broken();
   for (const std::string& text : std::vector<std::string>{"BEGIN", set_role, "COMMIT", statement, "RESET ROLE"}) {
     if (!Send(connection, {text}) || PQsendFlushRequest(connection) != 1 || PQflush(connection) != 0) return broken();
-    const Status done = ReceiveRows(connection, kPatienceSeconds).status();
+    const Status done = ReceiveRows(connection, kTimeoutSeconds).status();
     if (text == set_role && done.code() == StatusCode::kFailedPrecondition)
       return Status::FailedPrecondition(done.message() + grant);
     RETURN_IF_ERROR(done);
   }
   if (PQpipelineSync(connection) != 1) return broken();
-  RETURN_IF_ERROR(Receive(connection, kPatienceSeconds).status());
+  RETURN_IF_ERROR(Receive(connection, kTimeoutSeconds).status());
   return PQexitPipelineMode(connection) == 1 ? Status::Ok() : broken();
 }
 
@@ -156,8 +156,8 @@ Status RefuseStandby(const PGresult* in_recovery) {
 
 class PostgresSession final : public Session {
  public:
-  PostgresSession(Connection connection, int patience_seconds)
-      : connection_(std::move(connection)), patience_seconds_(patience_seconds), branch_(connection_.get()) {}
+  PostgresSession(Connection connection, int timeout_seconds)
+      : connection_(std::move(connection)), timeout_seconds_(timeout_seconds), branch_(connection_.get()) {}
 
   quorate::Database& branch() override { return branch_; }
 
@@ -172,7 +172,7 @@ class PostgresSession final : public Session {
   }
 
   Result<std::uint64_t> Execute(const Statement& statement) override {
-    const Result<Rows> rows = Ask(connection_.get(), statement, patience_seconds_);
+    const Result<Rows> rows = Ask(connection_.get(), statement, timeout_seconds_);
     if (!rows.ok()) return rows.status();
     const std::string_view tag = PQcmdStatus(rows->get());
     // ROLLBACK TO SAVEPOINT has the same tag as ROLLBACK AND CHAIN, and COMMIT AND CHAIN leaves a transaction open.
@@ -199,7 +199,7 @@ class PostgresSession final : public Session {
   }
 
   const Connection connection_;
-  const int patience_seconds_;
+  const int timeout_seconds_;
   PostgreSql branch_;
   std::string name_outside_;  // application_name before the transaction; a step may set its own inside.
   std::string remaining_;
@@ -257,10 +257,10 @@ class Postgres final : public Database {
     return ended;
   }
 
-  Result<std::unique_ptr<Session>> Open(int patience_seconds) override {
+  Result<std::unique_ptr<Session>> Open(int timeout_seconds) override {
     Result<Connection> connection = FindPrimary();
     if (!connection.ok()) return connection.status();
-    return std::unique_ptr<Session>(std::make_unique<PostgresSession>(*std::move(connection), patience_seconds));
+    return std::unique_ptr<Session>(std::make_unique<PostgresSession>(*std::move(connection), timeout_seconds));
   }
 
  private:

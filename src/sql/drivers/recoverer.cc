@@ -260,7 +260,7 @@ class Reporter {
   void Say(const std::map<std::string, txn::DatabaseReport>& reports) {
     std::set<std::string> now;
     for (const auto& [name, report] : reports) {
-      if (!report.trouble.empty()) now.insert(name + ": " + report.trouble);
+      if (!report.problem.empty()) now.insert(name + ": " + report.problem);
       if (!report.refusal.empty()) now.insert(name + " does not let go of a branch: " + report.refusal);
     }
     if (dtx::MonotonicMs() >= repeated_ms_ + kCheckMs) {
@@ -351,7 +351,7 @@ void Recover(client::EtcdClient& store, const std::string& name, const std::vect
     reporter.Say(recovery->reports());
     txn::Report report = txn::MakeReport(name, recovery->reports());
     for (txn::DatabaseLine& line : report.databases) {
-      if (line.trouble.empty()) line.trouble = workers.at(line.name)->obstacle();
+      if (line.problem.empty()) line.problem = workers.at(line.name)->obstacle();
     }
     place.Tell(report);
   }

@@ -35,7 +35,7 @@ class DiskFaultsTest : public testing::Test {
     options.directory = directory;
     options.env = env_.get();
     options.log_begins = LogIndex(log_begins);
-    options.patience_ns = patience_ns_;
+    options.patience_ns = timeout_ns_;
     options.on_damage = [this](const Status& status) { damage_.push_back(status.message()); };
     options.on_failure = [this](const Status& status) { failures_.push_back(status.message()); };
     return RocksEngine::Open(std::move(options), executor_);
@@ -88,7 +88,7 @@ class DiskFaultsTest : public testing::Test {
   DiskFaults faults_;
   std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(std::make_shared<FailingFiles>(faults_));
   env::QueueExecutor executor_;
-  std::uint64_t patience_ns_ = 60'000'000'000;
+  std::uint64_t timeout_ns_ = 60'000'000'000;
   std::vector<std::string> damage_;
   std::vector<std::string> failures_;
 };
@@ -176,7 +176,7 @@ TEST_F(DiskFaultsTest, EachSingleCallOfAWriteMayFailAndTheNextAttemptsGoOn) {
 }
 
 TEST_F(DiskFaultsTest, AFullDiskIsWaitedForAndAnyOtherFailureEndsTheMemberInTheEnd) {
-  patience_ns_ = 0;
+  timeout_ns_ = 0;
   for (const int error : env::kDiskErrors) {
     const std::string directory = keyspace_ + std::to_string(error);
     MakeKeyspace(directory);

@@ -19,7 +19,7 @@ std::string Seconds(std::uint64_t ns) {
 
 }  // namespace
 
-Status DiskTrouble::OnWritten(const Status& status, std::uint64_t now_ns) {
+Status DiskFailureTracker::OnWritten(const Status& status, std::uint64_t now_ns) {
   if (status.ok()) {
     if (std::exchange(writes_, std::nullopt)) LogInfo("the disk works again under the keyspace");
     disk_full_ = false;
@@ -34,13 +34,13 @@ Status DiskTrouble::OnWritten(const Status& status, std::uint64_t now_ns) {
   if (disk_full_ || was_full) writes_->first_ns = now_ns;
   writes_->last_ns = now_ns;
   if (disk_full_ || !Lasts(*writes_)) return {};
-  return Status::Unavailable("the disk failed under the keyspace for " + Seconds(patience_ns_) + ": " +
+  return Status::Unavailable("the disk failed under the keyspace for " + Seconds(timeout_ns_) + ": " +
                              status.message() + kWhatToDo);
 }
 
-Status DiskTrouble::OnRead(const Status& status, std::uint64_t now_ns) {
+Status DiskFailureTracker::OnRead(const Status& status, std::uint64_t now_ns) {
   if (status.code() != StatusCode::kUnavailable) return {};
-  std::erase_if(reads_, [&](const auto& read) { return now_ns - read.second.last_ns > patience_ns_; });
+  std::erase_if(reads_, [&](const auto& read) { return now_ns - read.second.last_ns > timeout_ns_; });
   auto read = reads_.find(status.message());
   if (read == reads_.end()) {
     if (reads_.size() == kReadsMax) reads_.erase(reads_.begin());
@@ -49,7 +49,7 @@ Status DiskTrouble::OnRead(const Status& status, std::uint64_t now_ns) {
   }
   read->second.last_ns = now_ns;
   if (!Lasts(read->second)) return {};
-  return Status::Unavailable("the keyspace could not be read for " + Seconds(patience_ns_) + ": " + status.message() +
+  return Status::Unavailable("the keyspace could not be read for " + Seconds(timeout_ns_) + ": " + status.message() +
                              kWhatToDo +
                              ". If the disk has lost the file for good, move the directory keyspace away before: a new "
                              "one is built from the log or from the leader's state");

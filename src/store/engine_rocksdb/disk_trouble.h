@@ -15,9 +15,9 @@
 
 namespace quorate::store {
 
-class DiskTrouble {
+class DiskFailureTracker {
  public:
-  explicit DiskTrouble(std::uint64_t patience_ns) : patience_ns_(patience_ns) {}
+  explicit DiskFailureTracker(std::uint64_t timeout_ns) : timeout_ns_(timeout_ns) {}
 
   // What to stop with, or ok. Damage is not for here.
   Status OnWritten(const Status& status, std::uint64_t now_ns);
@@ -31,9 +31,9 @@ class DiskTrouble {
   };
   static constexpr std::size_t kReadsMax = 64;
 
-  bool Lasts(const Failing& failing) const { return failing.last_ns - failing.first_ns >= patience_ns_; }
+  bool Lasts(const Failing& failing) const { return failing.last_ns - failing.first_ns >= timeout_ns_; }
 
-  const std::uint64_t patience_ns_;
+  const std::uint64_t timeout_ns_;
   std::optional<Failing> writes_;
   // By what was said, which names the place: other reads may go well. Of the last minute, or so.
   std::map<std::string, Failing> reads_;

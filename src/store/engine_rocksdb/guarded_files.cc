@@ -221,7 +221,7 @@ IOStatus GuardedFiles::NewWritableFile(const std::string& path, const rocksdb::F
   if (!status.ok()) return status;
   *out = std::make_unique<GuardedWritable>(std::move(file), path, *this);
   if (!IsManifest(path) && !(is_rocksdbs && IsTable(path))) return status;
-  PatientFile::Host host;
+  RetryingFile::Host host;
   host.reopen = [this, path, options](auto* again) { return ReopenWritableFile(path, options, again, nullptr); };
   host.wait = [this, is_manifest = IsManifest(path)](const IOStatus& failure) {
     const bool again = WaitAfter(failure);
@@ -229,7 +229,7 @@ IOStatus GuardedFiles::NewWritableFile(const std::string& path, const rocksdb::F
     return again;
   };
   host.succeeded = [this] { Tell(IOStatus::OK()); };
-  *out = std::make_unique<PatientFile>(std::move(*out), std::move(host));
+  *out = std::make_unique<RetryingFile>(std::move(*out), std::move(host));
   return status;
 }
 

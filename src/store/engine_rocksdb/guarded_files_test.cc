@@ -53,11 +53,11 @@ TEST_F(GuardedFilesTest, AWriteAndASyncThatHadToWaitTellOfTheirSuccess) {
   std::unique_ptr<rocksdb::FSWritableFile> file;
   ASSERT_TRUE(disk_->NewWritableFile(path, {}, &file, nullptr).ok());
   int failures = 0, successes = 0;
-  PatientFile patient(std::move(file), {[&](std::unique_ptr<rocksdb::FSWritableFile>* again) {
+  RetryingFile retrying(std::move(file), {[&](std::unique_ptr<rocksdb::FSWritableFile>* again) {
                                           return disk_->ReopenWritableFile(path, {}, again, nullptr);
                                         },
                                         [&](const IOStatus&) { return ++failures > 0; }, [&] { ++successes; }});
-  const auto append = [&](const char* text) { return patient.Append(rocksdb::Slice(text), {}, nullptr).ok(); };
+  const auto append = [&](const char* text) { return retrying.Append(rocksdb::Slice(text), {}, nullptr).ok(); };
   EXPECT_TRUE(append("one "));
   EXPECT_EQ(successes, 0) << "nothing had failed";
   faults_.Fail(DiskCall::kWrite, ENOSPC, 2, "");
@@ -65,10 +65,10 @@ TEST_F(GuardedFilesTest, AWriteAndASyncThatHadToWaitTellOfTheirSuccess) {
   EXPECT_EQ(failures, 2);
   EXPECT_EQ(successes, 1);
   faults_.Fail(DiskCall::kSync, EIO, 1, "");
-  EXPECT_TRUE(patient.Sync({}, nullptr).ok());
+  EXPECT_TRUE(retrying.Sync({}, nullptr).ok());
   EXPECT_EQ(failures, 3);
   EXPECT_EQ(successes, 2);
-  EXPECT_TRUE(patient.Close({}, nullptr).ok());
+  EXPECT_TRUE(retrying.Close({}, nullptr).ok());
   std::ifstream written(path);
   EXPECT_EQ(std::string(std::istreambuf_iterator<char>(written), {}), "one two ");
 }

@@ -4,7 +4,7 @@ namespace quorate::store {
 
 using rocksdb::IOStatus;
 
-IOStatus PatientFile::Append(const rocksdb::Slice& data, const Options& options, Debug* debug) {
+IOStatus RetryingFile::Append(const rocksdb::Slice& data, const Options& options, Debug* debug) {
   IOStatus status = file_->Append(data, options, debug);
   if (!status.ok()) {
     while (!status.ok() && host_.wait(status)) status = WriteAgain(size_, data, options, debug);
@@ -22,7 +22,7 @@ IOStatus PatientFile::Append(const rocksdb::Slice& data, const Options& options,
 }
 
 // A sync that failed may have dropped what it should have written, and the next one would say ok without it.
-IOStatus PatientFile::Sync(const Options& options, Debug* debug) {
+IOStatus RetryingFile::Sync(const Options& options, Debug* debug) {
   IOStatus status = file_->Sync(options, debug);
   if (!status.ok()) {
     const bool kept = unsynced_.size() == size_ - synced_;
@@ -38,7 +38,7 @@ IOStatus PatientFile::Sync(const Options& options, Debug* debug) {
   return status;
 }
 
-IOStatus PatientFile::WriteAgain(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug) {
+IOStatus RetryingFile::WriteAgain(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug) {
   std::unique_ptr<rocksdb::FSWritableFile> file;
   IOStatus status = host_.reopen(&file);
   if (!status.ok()) return status;

@@ -17,7 +17,7 @@
 
 namespace quorate::store {
 
-class PatientFile final : public rocksdb::FSWritableFile {
+class RetryingFile final : public rocksdb::FSWritableFile {
  public:
   using IOStatus = rocksdb::IOStatus;
   using Options = rocksdb::IOOptions;
@@ -29,7 +29,7 @@ class PatientFile final : public rocksdb::FSWritableFile {
   };
 
   // `file` is new and empty.
-  PatientFile(std::unique_ptr<rocksdb::FSWritableFile> file, Host host)
+  RetryingFile(std::unique_ptr<rocksdb::FSWritableFile> file, Host host)
       : file_(std::move(file)), host_(std::move(host)) {}
 
   IOStatus Append(const rocksdb::Slice& data, const Options& options, Debug* debug) override;

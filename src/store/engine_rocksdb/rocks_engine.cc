@@ -126,7 +126,7 @@ class RocksStoreImpl final : public RocksStore {
   // Learns where it stands. Blocks.
   Status Load() {
     RETURN_IF_ERROR(writer_.Load());
-    files_->Wait([this](const Status& status) { Complete(&DiskTrouble::OnWritten, status, nullptr); });
+    files_->Wait([this](const Status& status) { Complete(&DiskFailureTracker::OnWritten, status, nullptr); });
     return {};
   }
 
@@ -151,7 +151,7 @@ class RocksStoreImpl final : public RocksStore {
 
   void Write(WriterJob job, Done done) {
     job.done = [this, done = std::move(done)](Status status) mutable {
-      Complete(&DiskTrouble::OnWritten, std::move(status), std::move(done));
+      Complete(&DiskFailureTracker::OnWritten, std::move(status), std::move(done));
     };
     writer_.Add(std::move(job));
   }
@@ -163,7 +163,7 @@ class RocksStoreImpl final : public RocksStore {
       work = nullptr;                  // what it holds goes here, not on the executor
       if (tenancy->over) status = {};  // says nothing of the disk
       if (!status.ok()) ++failed_reads_;
-      Complete(&DiskTrouble::OnRead, std::move(status), std::move(done));
+      Complete(&DiskFailureTracker::OnRead, std::move(status), std::move(done));
     });
   }
 
@@ -178,7 +178,7 @@ class RocksStoreImpl final : public RocksStore {
   }
 
  private:
-  using Trouble = Status (DiskTrouble::*)(const Status&, std::uint64_t);
+  using Trouble = Status (DiskFailureTracker::*)(const Status&, std::uint64_t);
 
   // From any thread.
   void Complete(Trouble note, Status status, Done done) {
@@ -203,7 +203,7 @@ class RocksStoreImpl final : public RocksStore {
   env::Executor& executor_;
   const std::shared_ptr<RocksFiles> files_;
   bool failed_ = false;  // and told
-  DiskTrouble trouble_;
+  DiskFailureTracker trouble_;
   std::atomic<std::uint64_t> read_bytes_{0};
   std::atomic<std::uint64_t> reads_{0};
   std::atomic<std::uint64_t> failed_reads_{0};

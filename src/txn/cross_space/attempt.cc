@@ -59,12 +59,12 @@ void Attempt::On(const Request& request, const ParticipantState& state) {
   GoOn();
 }
 
-void Attempt::On(const Request& request, Trouble trouble) {
+void Attempt::On(const Request& request, RequestError error) {
   if (!IsAwaited(request)) return;
   const Places place = Places{1} << request.place;
   if (phase_ == Phase::kPreparing) {
-    (trouble == Trouble::kRefused ? tally_.refused : tally_.silent) |= place;
-  } else if (trouble != Trouble::kLost) {
+    (error == RequestError::kRefused ? tally_.refused : tally_.silent) |= place;
+  } else if (error != RequestError::kLost) {
     tally_.silent |= place;
   } else if (IsInquiring()) {
     return DoWithout(place);

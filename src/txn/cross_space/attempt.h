@@ -34,7 +34,7 @@ class Attempt {
     Move move;
     auto operator<=>(const Request&) const = default;
   };
-  enum class Trouble : std::uint8_t {
+  enum class RequestError : std::uint8_t {
     kRefused,  // it was not executed, and never will be
     kSilent,   // it may be, at any time
     kLost,     // the space was deleted
@@ -46,7 +46,7 @@ class Attempt {
   static Attempt ForResolver(std::size_t places, bool classic);
 
   void On(const Request& request, const ParticipantState& state);
-  void On(const Request& request, Trouble trouble);
+  void On(const Request& request, RequestError error);
   std::vector<Request> TakeRequests() { return std::exchange(requests_, {}); }
 
   // For good, once there is one. kForgotten: it cannot be told any more.

@@ -43,7 +43,7 @@ class AttemptExplorer {
   using ParticipantState = Attempt::ParticipantState;
   using Move = Attempt::Move;
   using Request = Attempt::Request;
-  using Trouble = Attempt::Trouble;
+  using RequestError = Attempt::RequestError;
   using Verb = Move::Verb;
 
   struct Actor {
@@ -118,17 +118,17 @@ class AttemptExplorer {
       Reach(std::move(next));
     };
     for (const World& next : Executed(world, request)) tell(next, next.truth.places.at(request.place).state);
-    if (request.move.verb == Verb::kPrepare) tell(world, Trouble::kRefused);
+    if (request.move.verb == Verb::kPrepare) tell(world, RequestError::kRefused);
     if (const Attempt::Places place = 1U << request.place; (scope_.deleted & place) != 0) {
       World next = world;
       next.truth.deleted |= place;
-      tell(next, Trouble::kLost);
+      tell(next, RequestError::kLost);
     }
     if (world.silences == scope_.silences) return;
     World next = world;
     ++next.silences;
     next.strays.push_back({0, request.place, request.move});
-    tell(next, Trouble::kSilent);
+    tell(next, RequestError::kSilent);
   }
 
   void Expand(const World& world) {
@@ -176,7 +176,7 @@ class AttemptExplorer {
       for (const Request& request : asked) {
         Place& place = truth.places.at(request.place);
         Take(&place, request.move);
-        (truth.deleted >> request.place & 1) != 0 ? resolver.On(request, Trouble::kLost)
+        (truth.deleted >> request.place & 1) != 0 ? resolver.On(request, RequestError::kLost)
                                                   : resolver.On(request, place.state);
       }
     }

@@ -297,7 +297,7 @@ void Decide::Ask() {
            (arguments_.digest.empty() ? "" : " digest=" + arguments_.digest) + (why.empty() ? "" : " why=" + why);
   };
   const Write closed{OpenKey(arguments_.id, arguments_.attempt), std::nullopt};
-  next_.guards = {Unchanged(identity_), {Guard::Is::kPresent, key}, {Guard::Is::kAbsent, outcome}};
+  next_.guards = {Unchanged(identity_), {Guard::Is::kExists, key}, {Guard::Is::kAbsent, outcome}};
   if (QUORATE_BUG(txn_repeated_decision_turns_outcome)) next_.guards.pop_back();
   if (!arguments_.by_person && identity_.restored != 0) {
     next_.guards.push_back({Guard::Is::kMadeAfter, key, identity_.restored});
@@ -365,7 +365,7 @@ bool Decide::On(const StoreAnswer& answer) {
 StoreTransaction NeverUsed(const std::string& id) {
   const std::string key = EntryKey(id, 1);
   StoreTransaction never;
-  never.guards = {{Guard::Is::kPresent, key}, {Guard::Is::kAbsent, key + std::string(kOutcomePart)}};
+  never.guards = {{Guard::Is::kExists, key}, {Guard::Is::kAbsent, key + std::string(kOutcomePart)}};
   never.writes = {{key, std::nullopt}, {OpenKey(id, 1), std::nullopt}};
   return never;
 }
@@ -375,7 +375,7 @@ StoreTransaction NoteEnded(const Entry& entry, std::uint64_t now_ms) {
   const std::string ended = key + std::string(kEndedPart);
   StoreTransaction note;
   note.guards = {
-      {Guard::Is::kPresent, key + std::string(kOutcomePart)},
+      {Guard::Is::kExists, key + std::string(kOutcomePart)},
       entry.noted == 0 ? Guard{Guard::Is::kAbsent, ended} : Guard{Guard::Is::kUnchanged, ended, entry.noted}};
   note.writes = {{ended, "at=" + std::to_string(now_ms) + (entry.found.empty() ? "" : " found=" + Join(entry.found)) +
                              (entry.missing.empty() ? "" : " missing=" + Join(entry.missing))}};
@@ -384,7 +384,7 @@ StoreTransaction NoteEnded(const Entry& entry, std::uint64_t now_ms) {
 
 StoreTransaction Close(const Entry& entry) {
   StoreTransaction close;
-  close.guards = {{Guard::Is::kPresent, EntryKey(entry.id, entry.attempt) + std::string(kOutcomePart)}};
+  close.guards = {{Guard::Is::kExists, EntryKey(entry.id, entry.attempt) + std::string(kOutcomePart)}};
   close.writes = {{OpenKey(entry.id, entry.attempt), std::nullopt}};
   return close;
 }

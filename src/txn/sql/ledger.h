@@ -34,7 +34,7 @@ inline constexpr std::string_view kLedgerPrefix = "quorate/dtx/";
 // ---- What is asked of the store
 
 struct Guard {
-  enum class Is : std::uint8_t { kAbsent, kPresent, kUnchanged, kMadeAfter };
+  enum class Is : std::uint8_t { kAbsent, kExists, kUnchanged, kMadeAfter };
   Is is = Is::kAbsent;
   std::string key;
   Revision revision = 0;  // kUnchanged: of its last change; kMadeAfter: it was created later than that

@@ -366,7 +366,7 @@ TEST_F(RecoveryTest, UnknownDatabaseIsReportedUntilNoTransactionNamesIt) {
   std::uint64_t now_ms = 0;
   for (; now_ms < 15'000; now_ms += 5'000) Look(&recovery, {}, now_ms);
   for (; now_ms < 60'000; now_ms += 5'000) {
-    ASSERT_THAT(recovery.reports().at("typo").trouble, testing::HasSubstr(kId));
+    ASSERT_THAT(recovery.reports().at("typo").problem, testing::HasSubstr(kId));
     Look(&recovery, {}, now_ms);
   }
   store.Run(Forget(Read()));
@@ -427,7 +427,7 @@ TEST_F(RecoveryTest, ADatabaseThatDoesNotAnswerHoldsUpNoOther) {
   }
   EXPECT_EQ(looks_at_b, 1);
   recovery.On(of_a, Status::Unavailable("connection refused"), 60'000, 60'000);
-  EXPECT_EQ(recovery.reports().at("a").trouble, "connection refused");
+  EXPECT_EQ(recovery.reports().at("a").problem, "connection refused");
 }
 
 // ---- Names
@@ -438,7 +438,7 @@ TEST(Report, IsReadAsItIsWritten) {
   reports["orders"].in_doubt = {branch("1766327211123-b"), branch("1766327211100-a")};
   reports["orders"].strays = {branch("1766327211200-c")};
   reports["orders"].refusal = "permission denied\nto set role";
-  reports["stock"].trouble = "no answer";
+  reports["stock"].problem = "no answer";
   reports["stock"].missing = {"1766327211200-c"};
   const Report report = MakeReport("n1", reports);
   EXPECT_EQ(report.oldest_ms(), 1766327211100u);

@@ -124,7 +124,7 @@ void Recovery::OnListed(const std::string& database, Look* look, const Answer& a
   const auto* prepared = std::get_if<std::vector<Prepared>>(&answer);
   if (prepared == nullptr) {
     const auto* status = std::get_if<Status>(&answer);
-    look->report.trouble = status == nullptr ? "an answer that is none" : status->message();
+    look->report.problem = status == nullptr ? "an answer that is none" : status->message();
     return;
   }
   look->report = {};
@@ -259,7 +259,7 @@ void Recovery::ReportUnknownDatabases(const Entry& entry) {
   for (const std::string& name : entry.databases) {
     if (looks_.contains(name) || !IsDatabaseName(name) || unknown_databases_.size() >= kUnknownDatabasesMax) continue;
     unknown_databases_.insert(name);
-    std::string& problem = reports_[name].trouble;
+    std::string& problem = reports_[name].problem;
     if (!problem.empty()) continue;
     problem = "transaction " + entry.id +
               " names this database, but recovery's file of databases does not, so its branches are never ended";
@@ -308,7 +308,7 @@ void Recovery::ForgetWhatHasEnded() {
   if (!ended.empty()) Put(AskForget{std::move(ended)});
   // What every database that answers has been asked about since, and is not forgotten, is read again later.
   if (std::all_of(looks_.begin(), looks_.end(), [this](const auto& look) {
-        return !look.second.report.trouble.empty() || candidates_.empty() ||
+        return !look.second.report.problem.empty() || candidates_.empty() ||
                look.second.began > candidates_.back().read;
       })) {
     candidates_.clear();
@@ -319,7 +319,7 @@ std::string Recovery::Describe() const {
   std::string text = std::to_string(ledger_due_ms_) + oldest_after_;
   for (const auto& [database, look] : looks_) {
     text += "|" + database + (look.in_flight ? "+" : "-") + std::to_string(look.due_ms) + "," +
-            std::to_string(look.waiting) + look.report.trouble;
+            std::to_string(look.waiting) + look.report.problem;
     for (const Prepared& branch : look.listed) text += " " + branch.raw;
     // Of the counts only their order matters.
     for (const Candidate& candidate : candidates_) {

@@ -90,7 +90,7 @@ using Answer = std::variant<Status,                 // it could not be asked, or
 
 // What people are to see.
 struct DatabaseReport {
-  std::string trouble;  // why it could not be asked; the branches are then those of the last list. Empty: all is well
+  std::string problem;  // why it could not be asked; the branches are then those of the last list. Empty: all is well
   std::string refusal;  // what it said when a branch was to be ended
   std::vector<Prepared> in_doubt;  // ours, without a final outcome yet
   std::vector<Prepared> strays;    // ours, but the ledger does not know them: the database was restored, perhaps

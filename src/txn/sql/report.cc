@@ -8,12 +8,12 @@
 namespace quorate::txn {
 namespace {
 
-constexpr std::size_t kTroubleMax = 300;  // what a database says may be long
+constexpr std::size_t kProblemBytesMax = 300;  // what a database says may be long
 
 std::string OneLine(std::string text) {
   std::replace_if(
       text.begin(), text.end(), [](char c) { return c == '\n' || c == '\r'; }, ' ');
-  if (text.size() > kTroubleMax) text.resize(kTroubleMax);
+  if (text.size() > kProblemBytesMax) text.resize(kProblemBytesMax);
   return text;
 }
 
@@ -34,7 +34,7 @@ Report MakeReport(std::string by, const std::map<std::string, DatabaseReport>& r
                       0,
                       0,
                       of.strays.size() + of.awaiting_operator.size(),
-                      OneLine(of.trouble.empty() ? of.refusal : of.trouble),
+                      OneLine(of.problem.empty() ? of.refusal : of.problem),
                       of.missing.size()};
     for (const auto* branches : {&of.in_doubt, &of.strays, &of.awaiting_operator}) {
       line.prepared += branches->size();
@@ -54,7 +54,7 @@ std::string EncodeReport(const Report& report) {
     text += "database=" + line.name + " prepared=" + std::to_string(line.prepared) +
             " oldest=" + std::to_string(line.oldest_ms) + " for-people=" + std::to_string(line.for_people) +
             (line.missing == 0 ? "" : " missing=" + std::to_string(line.missing)) +
-            (line.trouble.empty() ? "" : " why=" + line.trouble) + "\n";
+            (line.problem.empty() ? "" : " why=" + line.problem) + "\n";
   }
   return text;
 }

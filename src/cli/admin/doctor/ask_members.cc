@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t kAddressesMax = 64;
 constexpr std::size_t kQuotedMax = 200;  // of an answer that is no vitals
 
-Reply AskForVitals(const std::string& url, bool named, ConnectionArguments how) {
+Reply FetchHealthReports(const std::string& url, bool named, ConnectionArguments how) {
   using Kind = Reply::Kind;
   how.endpoints = url;
   how.space.clear();
@@ -25,7 +25,7 @@ Reply AskForVitals(const std::string& url, bool named, ConnectionArguments how) 
     return {url, named, tls ? Kind::kTls : Kind::kSilence, answer.status().message()};
   }
   const std::string_view body = HttpBody(*answer);
-  if (auto vitals = health::DecodeVitals(body)) return {url, named, Kind::kVitals, "", *std::move(vitals)};
+  if (auto reports = health::DecodeHealthReports(body)) return {url, named, Kind::kHealthReport, "", *std::move(reports)};
   const std::string words(body.substr(0, kQuotedMax));
   if (answer->starts_with("HTTP/1.1 503")) return {url, named, Kind::kStarting, words};
   if (answer->starts_with("HTTP/1.1 421")) return {url, named, Kind::kStranger, words};  // --host-whitelist
@@ -38,11 +38,11 @@ Reply AskForVitals(const std::string& url, bool named, ConnectionArguments how) 
 std::set<std::string> NotYetHeard(const std::vector<Reply>& replies) {
   std::set<ReplicaId> answered;
   for (const Reply& reply : replies) {
-    if (!reply.vitals.empty()) answered.insert(reply.vitals.front().id);
+    if (!reply.reports.empty()) answered.insert(reply.reports.front().id);
   }
   std::set<std::string> urls;
   for (const Reply& reply : replies) {
-    for (const health::Vitals& member : reply.vitals) {
+    for (const health::HealthReport& member : reply.reports) {
       for (const health::MemberStatus& member : member.members) {
         if (!answered.contains(member.id) && member.client_url.starts_with("http")) urls.insert(member.client_url);
       }
@@ -60,7 +60,7 @@ std::vector<Reply> AskMembers(const std::vector<std::string>& named, const std::
   std::vector<Reply> replies;
   const auto ask = [&](const std::string& url, bool by_user) {
     if (asked.size() == kAddressesMax || !asked.insert(url).second) return;
-    open.push_back(std::async(std::launch::async, AskForVitals, url, by_user, how));
+    open.push_back(std::async(std::launch::async, FetchHealthReports, url, by_user, how));
   };
   const auto collect = [&] {
     for (std::future<Reply>& reply : std::exchange(open, {})) replies.push_back(reply.get());
@@ -77,16 +77,16 @@ void AskAtUsualPorts(const LocalMember& local, const ConnectionArguments& how, s
   const Result<std::vector<client::Endpoint>> standard = Endpoints(how);
   if (!standard.ok()) return;
   std::vector<std::string> urls;
-  for (const health::MemberStatus& member : local.vitals.members) {
+  for (const health::MemberStatus& member : local.report.members) {
     const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
     client::Endpoint usual = standard->front();  // on this machine; a lone server has no peer address
     if (peer.ok()) usual.port = peer->front().port - 1;
-    if (member.id == local.vitals.id) urls.push_back(usual.Url());
+    if (member.id == local.report.id) urls.push_back(usual.Url());
     if (peer.ok()) urls.push_back(client::Endpoint{peer->front().host, usual.port, usual.tls}.Url());
   }
   for (Reply& reply : AskMembers({}, urls, how)) {
-    const bool ours = reply.vitals.empty() ? reply.kind != Reply::Kind::kStranger
-                                           : reply.vitals.front().cluster == local.vitals.cluster;
+    const bool ours = reply.reports.empty() ? reply.kind != Reply::Kind::kStranger
+                                           : reply.reports.front().cluster == local.report.cluster;
     const bool known =
         std::any_of(replies->begin(), replies->end(), [&](const Reply& one) { return one.url == reply.url; });
     if (ours && !known) replies->push_back(std::move(reply));
@@ -95,13 +95,13 @@ void AskAtUsualPorts(const LocalMember& local, const ConnectionArguments& how, s
 
 void KnockAtPeers(double seconds, LocalMember* local) {
   std::vector<std::future<void>> knocks;  // waited for when they go
-  for (health::MemberStatus& member : local->vitals.members) {
-    if (member.id == local->vitals.id) continue;
+  for (health::MemberStatus& member : local->report.members) {
+    if (member.id == local->report.id) continue;
     knocks.push_back(std::async(std::launch::async, [&member, seconds] {
       const Result<std::vector<client::Endpoint>> peer = client::ParseEndpoints(member.peer_url);
       const Status listens = peer.ok() ? Knock(peer->front(), seconds) : peer.status();
       member.reached = listens.ok();
-      member.trouble = listens.message();
+      member.problem = listens.message();
     }));
   }
 }

@@ -25,13 +25,13 @@ Result<health::Findings> AskAboutSpaces(const Facts& facts, ConnectionArguments 
   // Who hears the most knows the most.
   const Reply* best = nullptr;
   for (const Reply& reply : facts.replies) {
-    if (reply.vitals.size() > (best == nullptr ? 0 : best->vitals.size())) best = &reply;
+    if (reply.reports.size() > (best == nullptr ? 0 : best->reports.size())) best = &reply;
   }
-  if (best == nullptr || only == coord::kDefaultSpace || (best->vitals.front().spaces == 0 && only.empty()))
+  if (best == nullptr || only == coord::kDefaultSpace || (best->reports.front().spaces == 0 && only.empty()))
     return health::Findings();
   how.endpoints = best->url;
-  for (const health::MemberStatus& member : best->vitals.front().members) {  // that may be the admin port
-    if (member.id == best->vitals.front().id && !best->named) how.endpoints = member.client_url;
+  for (const health::MemberStatus& member : best->reports.front().members) {  // that may be the admin port
+    if (member.id == best->reports.front().id && !best->named) how.endpoints = member.client_url;
   }
   Result<v1::ListSpacesResponse> list = SpacesAt(how);
   if (!list.ok()) {

@@ -51,7 +51,7 @@ std::vector<std::string> OwnUrls(const server::ServeConfig& config) {
 }
 
 bool AnyAnswers(const std::vector<Reply>& replies) {
-  return std::any_of(replies.begin(), replies.end(), [](const Reply& reply) { return !reply.vitals.empty(); });
+  return std::any_of(replies.begin(), replies.end(), [](const Reply& reply) { return !reply.reports.empty(); });
 }
 
 void LookAtMachine(const DoctorArguments& arguments, const std::optional<server::ServeConfig>& config, Facts* facts) {
@@ -64,8 +64,8 @@ void LookAtMachine(const DoctorArguments& arguments, const std::optional<server:
   if (!answered) KnockAtPeers(arguments.connection.timeout_seconds, &local);
   health::CertificateSurvey survey;
   if (config) survey.AddMember(config->etcd_tls, config->peer_tls);
-  local.vitals.certificates = survey.Look();
-  local.vitals.wall_ms = facts->wall_ms;
+  local.report.certificates = survey.Look();
+  local.report.wall_ms = facts->wall_ms;
   facts->local = std::move(local);
 }
 
@@ -96,7 +96,7 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
   facts.spaces = *std::move(spaces);
   if (arguments.connection.space.empty()) return facts;
   for (Reply& reply : facts.replies) {
-    for (health::Vitals& member : reply.vitals) member.access.KeepOnly(arguments.connection.space);
+    for (health::HealthReport& member : reply.reports) member.access.KeepOnly(arguments.connection.space);
   }
   return facts;
 }
@@ -105,8 +105,8 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
 bool MayBeAnElection(const Facts& facts) {
   if (health::VerdictOf(facts.spaces) == "critical") return true;
   return std::any_of(facts.replies.begin(), facts.replies.end(), [](const Reply& reply) {
-    return !reply.vitals.empty() && !health::Picture({reply.vitals.front()}).best().leader &&
-           reply.vitals.front().leaderless_seconds == 0;
+    return !reply.reports.empty() && !health::ClusterHealth({reply.reports.front()}).best().leader &&
+           reply.reports.front().leaderless_seconds == 0;
   });
 }
 

@@ -17,27 +17,27 @@ namespace health = server::health;
 
 // What came of asking at one address.
 struct Reply {
-  enum class Kind : std::uint8_t { kVitals, kSilence, kTls, kStarting, kStranger };
+  enum class Kind : std::uint8_t { kHealthReport, kSilence, kTls, kStarting, kStranger };
   std::string url;
   bool named = false;  // by the user; else by the member table, or by the settings of this machine's member
   Kind kind = Kind::kSilence;
   std::string why = {};                     // there are no vitals
-  std::vector<health::Vitals> vitals = {};  // its own first
+  std::vector<health::HealthReport> reports = {};  // its own first
 };
 
 // The member of this machine, by its files.
 struct LocalMember {
-  enum class State : std::uint8_t { kWhole, kUnreadable, kEmpty, kDamaged, kSetBack };
+  enum class State : std::uint8_t { kWhole, kUnreadable, kEmpty, kDamaged, kRolledBack };
   State state = State::kWhole;
   std::string why;           // it is unreadable or damaged
   bool runs = false;         // a process holds the directory
   std::string foreign_file;  // one that is root's in a directory that is not
-  health::Vitals vitals;     // what files can say of them; a seat is reached if something listens on its peer port
+  health::HealthReport report;     // what files can say of them; a seat is reached if something listens on its peer port
 };
 
 struct BackupFolder {
   std::string path;
-  std::string trouble;  // why it cannot be read
+  std::string error;  // why it cannot be read
   std::string newest;   // empty: there is none
   std::int64_t age_seconds = 0;
 };

@@ -13,33 +13,33 @@ namespace {
 using health::Check;
 using health::Finding;
 using health::Findings;
-using health::Picture;
+using health::ClusterHealth;
 using health::Remedy;
 using health::Say;
 using health::Severity;
 using health::ShellWord;
 
 // Of several clusters one that has a leader: after a recovery the others are what was left behind.
-std::optional<Picture> PictureOf(const std::vector<Reply>& replies) {
-  const health::Vitals* first = nullptr;
+std::optional<ClusterHealth> BuildClusterView(const std::vector<Reply>& replies) {
+  const health::HealthReport* first = nullptr;
   for (const Reply& reply : replies) {
-    if (reply.vitals.empty()) continue;
-    if (first == nullptr || (!first->leader && reply.vitals.front().leader)) first = &reply.vitals.front();
+    if (reply.reports.empty()) continue;
+    if (first == nullptr || (!first->leader && reply.reports.front().leader)) first = &reply.reports.front();
   }
   if (first == nullptr) return std::nullopt;
-  std::map<ReplicaId, health::Vitals> newest;
+  std::map<ReplicaId, health::HealthReport> newest;
   for (const Reply& reply : replies) {
-    if (reply.vitals.empty() || reply.vitals.front().cluster != first->cluster) continue;
-    for (const health::Vitals& told : reply.vitals) newest.emplace(told.id, told);
-    health::Vitals own = reply.vitals.front();
+    if (reply.reports.empty() || reply.reports.front().cluster != first->cluster) continue;
+    for (const health::HealthReport& told : reply.reports) newest.emplace(told.id, told);
+    health::HealthReport own = reply.reports.front();
     // A client port withholds paths, addresses and the names of spaces. An admin port may have reported them already.
     if (own.data_dir.empty()) own.access = newest[own.id].access;
     newest[own.id] = own;
   }
-  std::vector<health::Vitals> heard;
+  std::vector<health::HealthReport> heard;
   heard.reserve(newest.size());
-  for (auto& [id, vitals] : newest) heard.push_back(std::move(vitals));
-  return Picture(std::move(heard));
+  for (auto& [id, report] : newest) heard.push_back(std::move(report));
+  return ClusterHealth(std::move(heard));
 }
 
 std::vector<Remedy> TlsRemedies(const Reply& reply) {
@@ -55,8 +55,8 @@ std::vector<Remedy> TlsRemedies(const Reply& reply) {
 }
 
 Finding Unanswered(const Reply& reply, Severity severity) {
-  const auto found = [&](const char* what, std::vector<Remedy> mend) {
-    return Finding{severity, Check::kUnreachable, "", Say(reply.url, what, reply.why), std::move(mend)};
+  const auto found = [&](const char* what, std::vector<Remedy> fixes) {
+    return Finding{severity, Check::kUnreachable, "", Say(reply.url, what, reply.why), std::move(fixes)};
   };
   switch (reply.kind) {
     case Reply::Kind::kTls:
@@ -76,28 +76,28 @@ Finding Unanswered(const Reply& reply, Severity severity) {
 // lost.
 void WithdrawRecovery(Findings* findings) {
   for (Finding& finding : *findings) {
-    std::erase_if(finding.mend, [](const Remedy& remedy) { return remedy.command.starts_with("quorate recover"); });
+    std::erase_if(finding.fixes, [](const Remedy& remedy) { return remedy.command.starts_with("quorate recover"); });
   }
 }
 
-void JudgeReply(const Reply& reply, const Picture& picture, Findings* out) {
-  if (!reply.vitals.empty()) {
-    const health::Vitals& other = reply.vitals.front();
-    if (other.cluster == picture.best().cluster) return;
+void JudgeReply(const Reply& reply, const ClusterHealth& view, Findings* out) {
+  if (!reply.reports.empty()) {
+    const health::HealthReport& other = reply.reports.front();
+    if (other.cluster == view.best().cluster) return;
     return out->push_back(
         {Severity::kCritical,
          Check::kClusters,
          other.name,
-         Say(other.name, " at ", reply.url, " is of cluster ", Hex(other.cluster.value), ", ", picture.best().name,
-             " of ", Hex(picture.best().cluster.value), ": clients that use both see different data"),
+         Say(other.name, " at ", reply.url, " is of cluster ", Hex(other.cluster.value), ", ", view.best().name,
+             " of ", Hex(view.best().cluster.value), ": clients that use both see different data"),
          {{"If it was left behind by a recovery or a restore: stop it, move its directory away, and add it anew",
            Say("quorate member add ", ShellWord(other.name), " --peer HOST:PORT")},
           {"Else correct the endpoints"}}});
   }
-  const std::vector<health::MemberStatus>& members = picture.best().members;
+  const std::vector<health::MemberStatus>& members = view.best().members;
   const auto member =
       std::find_if(members.begin(), members.end(), [&](const auto& one) { return one.client_url == reply.url; });
-  const bool down = member != members.end() && !picture.Runs(member->id);
+  const bool down = member != members.end() && !view.Runs(member->id);
   if (down && reply.kind == Reply::Kind::kSilence) return;                           // told of as such
   if (member != members.end() && !down && reply.kind == Reply::Kind::kStranger) return;  // told of as an older version
   if (down && reply.kind != Reply::Kind::kStarting) WithdrawRecovery(out);
@@ -109,15 +109,15 @@ void JudgeReply(const Reply& reply, const Picture& picture, Findings* out) {
 Finding FromPeerPorts(const LocalMember& local) {
   std::vector<std::string> there;
   std::vector<std::string> silent;
-  for (const health::MemberStatus& member : local.vitals.members) {
-    if (member.id == local.vitals.id) continue;
+  for (const health::MemberStatus& member : local.report.members) {
+    if (member.id == local.report.id) continue;
     (member.reached ? there : silent)
-        .push_back(Say(member.name, " (", member.peer_url, member.reached ? "" : ": ", member.trouble, ")"));
+        .push_back(Say(member.name, " (", member.peer_url, member.reached ? "" : ": ", member.problem, ")"));
   }
   const Remedy ask{"Ask at their client or admin ports",
-                   Say("quorate doctor --endpoints HOST:PORT --data-dir ", ShellWord(local.vitals.data_dir))};
-  if (2 * silent.size() < local.vitals.members.size()) {
-    if (local.runs) there.insert(there.begin(), local.vitals.name);
+                   Say("quorate doctor --endpoints HOST:PORT --data-dir ", ShellWord(local.report.data_dir))};
+  if (2 * silent.size() < local.report.members.size()) {
+    if (local.runs) there.insert(there.begin(), local.report.name);
     return {Severity::kCritical,
             Check::kUnreachable,
             "",
@@ -130,18 +130,18 @@ Finding FromPeerPorts(const LocalMember& local) {
                 Say("no quorum from here: nothing answers on the peer ports of ", health::SayNames(silent)),
                 {{"Start them, or mend the network: the cluster then goes on by itself, and nothing is lost"}}};
   if (local.state == LocalMember::State::kWhole) {
-    found.mend.push_back(health::RecoverRemedy(
-        Say("Only if they are lost for good: keep ", local.vitals.name, " stopped"), local.vitals.data_dir));
+    found.fixes.push_back(health::RecoverRemedy(
+        Say("Only if they are lost for good: keep ", local.report.name, " stopped"), local.report.data_dir));
   }
   return found;
 }
 
-std::optional<Finding> OfDirectory(const LocalMember& local, const std::optional<Picture>& picture) {
-  const health::Vitals& own = local.vitals;
-  const bool led = picture && picture->best().leader;
-  const auto found = [&](const std::string& what, std::vector<Remedy> mend) {
+std::optional<Finding> OfDirectory(const LocalMember& local, const std::optional<ClusterHealth>& view) {
+  const health::HealthReport& own = local.report;
+  const bool led = view && view->best().leader;
+  const auto found = [&](const std::string& what, std::vector<Remedy> fixes) {
     return Finding{led ? Severity::kWarning : Severity::kCritical, Check::kDirectory, own.id ? own.name : "", what,
-                   std::move(mend)};
+                   std::move(fixes)};
   };
   const Remedy replace =
       health::ReplaceRemedy("If its data is lost and the others have a majority", own.id ? own.name : "");
@@ -155,21 +155,21 @@ std::optional<Finding> OfDirectory(const LocalMember& local, const std::optional
       return found(
           Say(own.data_dir, " is damaged: ", local.why),
           {replace, {"Else restore a backup (docs/operate.md); try it first", "quorate snapshot verify FILE"}});
-    case LocalMember::State::kSetBack:
+    case LocalMember::State::kRolledBack:
       return found(Say(own.data_dir, " was an older copy of the member's disk, and is set aside"),
                    {{Say(local.runs ? "Leave it running" : "Start it",
                          ": it joins anew by itself as soon as the others have a majority")}});
     case LocalMember::State::kWhole:
       break;
   }
-  if (picture && own.cluster && own.cluster != picture->best().cluster) {
+  if (view && own.cluster && own.cluster != view->best().cluster) {
     return found(
         Say(own.data_dir, " is of cluster ", Hex(own.cluster.value), ", those who answer of ",
-            Hex(picture->best().cluster.value)),
+            Hex(view->best().cluster.value)),
         {{"Correct --endpoints. Or, after a recovery or a restore, move the directory away and add the member anew",
           Say("quorate member add ", ShellWord(own.name), " --peer HOST:PORT")}});
   }
-  if (led && own.id && picture->best().FindMember(own.id) == nullptr) {
+  if (led && own.id && view->best().FindMember(own.id) == nullptr) {
     return found(Say(own.data_dir, " is of a member that was removed or replaced"),
                  {{"Move it away; a new member starts with an empty directory"}});
   }
@@ -185,15 +185,15 @@ std::optional<Finding> OfDirectory(const LocalMember& local, const std::optional
                 {"If it ends again, its last lines say why (docs/troubleshoot.md)", "journalctl -u quorate -n 20"}});
 }
 
-void JudgeLocal(const LocalMember& local, const std::optional<Picture>& picture, Findings* out) {
-  if (std::optional<Finding> found = OfDirectory(local, picture)) {
+void JudgeLocal(const LocalMember& local, const std::optional<ClusterHealth>& view, Findings* out) {
+  if (std::optional<Finding> found = OfDirectory(local, view)) {
     // The others' advice is to come here and ask.
     std::erase_if(*out,
                   [&](const Finding& one) { return one.check == Check::kMemberDown && one.member == found->member; });
     out->push_back(*std::move(found));
   }
-  if (!picture || picture->Of(local.vitals.id) == nullptr) health::CheckMember(local.vitals, out);
-  if (!picture && local.vitals.members.size() > (local.runs ? 0 : 1)) out->push_back(FromPeerPorts(local));
+  if (!view || view->Of(local.report.id) == nullptr) health::CheckMember(local.report, out);
+  if (!view && local.report.members.size() > (local.runs ? 0 : 1)) out->push_back(FromPeerPorts(local));
 }
 
 void JudgeBackups(const BackupFolder& folder, std::int64_t age_max, Findings* out) {
@@ -203,7 +203,7 @@ void JudgeBackups(const BackupFolder& folder, std::int64_t age_max, Findings* ou
     out->push_back({Severity::kWarning,
                     Check::kBackup,
                     "",
-                    Say("there is no backup in ", folder.path, folder.trouble.empty() ? "" : ": ", folder.trouble),
+                    Say("there is no backup in ", folder.path, folder.error.empty() ? "" : ": ", folder.error),
                     {health::BackupRemedy(folder.path)}});
   } else if (folder.age_seconds > age_max) {
     out->push_back(
@@ -219,21 +219,21 @@ void JudgeBackups(const BackupFolder& folder, std::int64_t age_max, Findings* ou
 }  // namespace
 
 Opinion Judge(const Facts& facts, const Standards& standards) {
-  const std::optional<Picture> picture = PictureOf(facts.replies);
+  const std::optional<ClusterHealth> view = BuildClusterView(facts.replies);
   Opinion opinion{"no member could be asked", {}};
-  if (picture) opinion = {picture->Summary(), health::Diagnose(*picture, standards.backup_age_seconds)};
+  if (view) opinion = {view->Summary(), health::Diagnose(*view, standards.backup_age_seconds)};
   Findings& findings = opinion.findings;
   for (const Reply& reply : facts.replies) {
-    if (picture) {
-      JudgeReply(reply, *picture, &findings);
+    if (view) {
+      JudgeReply(reply, *view, &findings);
     } else if (reply.named || reply.kind != Reply::Kind::kSilence) {
       findings.push_back(Unanswered(reply, Severity::kCritical));
     }
   }
-  if (facts.local) JudgeLocal(*facts.local, picture, &findings);
+  if (facts.local) JudgeLocal(*facts.local, view, &findings);
   if (facts.backups) JudgeBackups(*facts.backups, standards.backup_age_seconds, &findings);
   findings.insert(findings.end(), facts.spaces.begin(), facts.spaces.end());
-  health::Vitals self;
+  health::HealthReport self;
   self.name = "this command";
   self.wall_ms = facts.wall_ms;
   self.certificates = facts.certificates;

@@ -9,8 +9,8 @@ namespace quorate::cli::doctor {
 namespace {
 
 struct DoctorTest : ::testing::Test {
-  DoctorTest() { facts.replies = {{"http://n1:2379", true, Reply::Kind::kVitals, "", health::WellMembers(3)}}; }
-  std::vector<health::Vitals>& Told() { return facts.replies[0].vitals; }
+  DoctorTest() { facts.replies = {{"http://n1:2379", true, Reply::Kind::kHealthReport, "", health::HealthyMembers(3)}}; }
+  std::vector<health::HealthReport>& Told() { return facts.replies[0].reports; }
   void LeaveOnly(std::size_t count) {
     SplitAfter(count, &Told());
     Told().resize(count);
@@ -31,8 +31,8 @@ TEST_F(DoctorTest, AMemberThatIsDownIsToldOfOnce) {
   LeaveOnly(2);
   facts.replies.push_back({"http://n3:2379", true});
   EXPECT_EQ(Found(), "warning member-down n3");
-  facts.local.emplace().vitals = health::WellMembers(3)[2];
-  facts.local->vitals.disk.free_bytes = 0;
+  facts.local.emplace().report = health::HealthyMembers(3)[2];
+  facts.local->report.disk.free_bytes = 0;
   facts.local->foreign_file = "/data/n3/lock";
   EXPECT_EQ(Found(), "critical disk-full n3, warning directory n3");
   EXPECT_EQ(Advised(1), "chown -R --reference /data/n3 /data/n3;");
@@ -47,17 +47,17 @@ TEST_F(DoctorTest, WhoFailsInTlsIsNotLost) {
 
 TEST_F(DoctorTest, WhoWasLeftBehindByARecoveryIsNotRecoveredToo) {
   LeaveOnly(1);
-  facts.replies.push_back({"http://n2:2379", true, Reply::Kind::kVitals, "", health::WellMembers(1)});
-  facts.replies[1].vitals[0].cluster = ClusterId(8);
+  facts.replies.push_back({"http://n2:2379", true, Reply::Kind::kHealthReport, "", health::HealthyMembers(1)});
+  facts.replies[1].reports[0].cluster = ClusterId(8);
   EXPECT_EQ(Found(), "critical clusters n1");
 }
 
 TEST_F(DoctorTest, WithoutAnAnswerThePeerPortsSayWhoIsThere) {
-  facts.local.emplace().vitals = Told()[0];
+  facts.local.emplace().report = Told()[0];
   facts.replies = {{"http://n1:2379"}};
-  facts.local->vitals.members[1].reached = false;
+  facts.local->report.members[1].reached = false;
   EXPECT_EQ(Found(), "critical directory n1, critical unreachable");
-  facts.local->vitals.members[2].reached = false;
+  facts.local->report.members[2].reached = false;
   EXPECT_EQ(Advised(1), "quorate recover --data-dir /data/n1;");
 }
 

@@ -15,7 +15,7 @@ std::string ForPeople(const Opinion& opinion) {
     text +=
         Say("\n", SeverityName(finding.severity), " [", CheckName(finding.check), "] ", Printable(finding.what), "\n");
     for (const std::string& detail : finding.details) text += Say("  - ", Printable(detail), "\n");
-    for (const health::Remedy& remedy : finding.mend) {
+    for (const health::Remedy& remedy : finding.fixes) {
       text += Say("  ", Printable(remedy.text), remedy.command.empty() ? ".\n" : ":\n");
       if (!remedy.command.empty()) text += Say("    ", AsTyped(Printable(remedy.command)), "\n");
     }
@@ -26,13 +26,13 @@ std::string ForPeople(const Opinion& opinion) {
 std::string AsJsonLine(const Opinion& opinion) {
   std::vector<JsonObject> findings;
   for (const health::Finding& finding : opinion.findings) {
-    std::vector<JsonObject> mend;
-    for (const health::Remedy& remedy : finding.mend) {
-      mend.emplace_back().Add("text", Printable(remedy.text)).Add("command", Printable(remedy.command));
+    std::vector<JsonObject> fixes;
+    for (const health::Remedy& remedy : finding.fixes) {
+      fixes.emplace_back().Add("text", Printable(remedy.text)).Add("command", Printable(remedy.command));
     }
     JsonObject& one = findings.emplace_back();
     one.Add("severity", SeverityName(finding.severity)).Add("check", CheckName(finding.check));
-    one.Add("member", Printable(finding.member)).Add("what", Printable(finding.what)).Add("mend", mend);
+    one.Add("member", Printable(finding.member)).Add("what", Printable(finding.what)).Add("mend", fixes);
     std::vector<std::string> details;
     details.reserve(finding.details.size());
     for (const std::string& detail : finding.details) details.push_back(Printable(detail));

@@ -56,7 +56,7 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
     const int reason = errno;
     local->why = reason == ENOENT ? "it has a log, but no file \"cluster\"" : std::strerror(reason);
     if (reason != ENOENT) return State::kUnreadable;
-    if (!health::SetAsideIn(directory).empty()) return State::kSetBack;
+    if (!health::SetAsideIn(directory).empty()) return State::kRolledBack;
     return has_log ? State::kDamaged : State::kEmpty;
   }
   std::ostringstream content;
@@ -66,17 +66,17 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
     local->why = cluster.status().message();
     return State::kDamaged;
   }
-  health::Vitals& vitals = local->vitals;
-  vitals.cluster = cluster->cluster;
-  vitals.id = cluster->self;
+  health::HealthReport& report = local->report;
+  report.cluster = cluster->cluster;
+  report.id = cluster->self;
   for (const server::Member& member : cluster->members) {
-    health::MemberStatus& entry = vitals.members.emplace_back();
+    health::MemberStatus& entry = report.members.emplace_back();
     entry.id = member.id;
     entry.name = member.name;
     entry.peer_url = member.peer.ToString();
-    if (member.id == cluster->self) vitals.name = member.name;
+    if (member.id == cluster->self) report.name = member.name;
   }
-  std::sort(vitals.members.begin(), vitals.members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  std::sort(report.members.begin(), report.members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
   if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kWhole;
   local->why = "its log, the folder \"wal\", is gone";
   return State::kDamaged;
@@ -93,9 +93,9 @@ std::int64_t SavedAt(const fs::path& snapshot, const struct stat& file) {
 
 LocalMember ReadDataDirectory(const std::string& path) {
   LocalMember local;
-  local.vitals.name = "this machine's member";
-  local.vitals.data_dir = path;
-  local.vitals.disk = health::DiskSpaceAt(path);
+  local.report.name = "this machine's member";
+  local.report.data_dir = path;
+  local.report.disk = health::DiskSpaceAt(path);
   local.runs = IsFileLocked(path + "/lock");
   local.foreign_file = ForeignFileIn(path);
   local.state = ReadIdentity(path, &local);
@@ -115,7 +115,7 @@ BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms) {
     folder.newest = at->path();
     folder.age_seconds = age;
   }
-  if (error) folder.trouble = error.message();
+  if (error) folder.error = error.message();
   return folder;
 }
 

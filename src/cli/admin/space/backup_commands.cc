@@ -215,18 +215,18 @@ class BackupCommand {
     Revision bump = found.state.newest ? 0 : server::kDefaultBump;
     if (found.settings.name() != name) ClearPorts(&found.settings);
     const v1::SpaceRequest& asked = arguments_.settings;
-    const Result<v1::SpaceInfo> present = spaces.Describe(name);
-    if (present.ok()) {
+    const Result<v1::SpaceInfo> existing = spaces.Describe(name);
+    if (existing.ok()) {
       if (!replace)
         return {StatusCode::kAlreadyExists, "space " + name + " exists: take another name, or --replace it"};
       if (asked.has_listen() || asked.has_listen_zookeeper() || asked.has_listen_consul() || asked.has_listen_dns()) {
         return Status::InvalidArgument(
             "it gets the ports of the space that it replaces: quorate space update changes them");
       }
-      found.settings = present->settings();
-      bump = server::kDefaultBump + std::max(present->revision(), old) - old;
-    } else if (present.status().code() != StatusCode::kNotFound) {
-      return present.status();
+      found.settings = existing->settings();
+      bump = server::kDefaultBump + std::max(existing->revision(), old) - old;
+    } else if (existing.status().code() != StatusCode::kNotFound) {
+      return existing.status();
     }
     bump = arguments_.bump.value_or(bump);
     if (!asked.nodes().empty()) found.settings.clear_copies();
@@ -238,9 +238,9 @@ class BackupCommand {
     const Result<v1::SpaceInfo> space = RestoreSpace(spaces.client(), first, found.state, bump);
     if (!space.ok()) return space.status();
     // Until it has closed, it takes writes through a node whose table is behind.
-    if (present.ok() && !present->leader().empty()) {
-      const std::string former = fleet::ReplacedName(name, GroupId(present->id()));
-      if (!spaces.AwaitEnd(former, present->id()))
+    if (existing.ok() && !existing->leader().empty()) {
+      const std::string former = fleet::ReplacedName(name, GroupId(existing->id()));
+      if (!spaces.AwaitEnd(former, existing->id()))
         std::fprintf(stderr, "The space that it replaces is still being deleted, as %s.\n", former.c_str());
     }
     return spaces.Show(
@@ -270,15 +270,15 @@ Status ListDeleted(SpacesClient& spaces) {
 }  // namespace
 
 void AddBackups(CLI::App& space, Action* action) {
-  constexpr int kPatientSeconds = 120;  // a large state is opened before its last piece is answered
+  constexpr int kBackupTimeoutSeconds = 120;  // a large state is opened before its last piece is answered
   const auto all = std::make_shared<BackupArguments>();
-  all->destination.timeout_seconds = kPatientSeconds;
+  all->destination.timeout_seconds = kBackupTimeoutSeconds;
   const auto add = [&](const char* name, const char* help, Status (BackupCommand::*run)()) -> CLI::App& {
     CLI::App& command = AddCommand(space, name, help, action, [all, run](SpacesClient& spaces) {
       CatchInterrupts();
       return (BackupCommand(*all, spaces).*run)();
     });
-    command.get_option("--timeout")->default_val(kPatientSeconds);
+    command.get_option("--timeout")->default_val(kBackupTimeoutSeconds);
     command.add_option("NAME", all->name, "of the space")->required();
     return command;
   };

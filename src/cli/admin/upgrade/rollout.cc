@@ -41,7 +41,7 @@ Status AskForBuild(const client::Endpoint& endpoint, Rollout::Member* member, Ro
                                                      : Status::Ok();
 }
 
-Result<etcdserverpb::MemberListResponse> PresentMembers(client::EtcdClient& client) {
+Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdClient& client) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
   return client.MemberList(request);
@@ -66,7 +66,7 @@ Status ExamineMember(const etcdserverpb::Member& listed, ConnectionArguments con
   member->host = client.current().host;
   member->leads = status->leader() == listed.id();
   // It passes the barrier only with all that was decided.
-  const Status current = status->islearner() ? Status::Ok() : PresentMembers(client).status();
+  const Status current = status->islearner() ? Status::Ok() : ListMembersLinearizable(client).status();
   RETURN_IF_ERROR(AskForBuild(client.current(), member, all));
   if (status->leader() == 0) return Status::Unavailable("knows no leader");
   if (!status->errors().empty()) return Status::Unavailable("says: " + status->errors(0));
@@ -78,7 +78,7 @@ Status ExamineMember(const etcdserverpb::Member& listed, ConnectionArguments con
 
 const Rollout::Member* Rollout::Unwell() const {
   const auto found =
-      std::find_if(members.begin(), members.end(), [](const Member& one) { return !one.trouble.empty(); });
+      std::find_if(members.begin(), members.end(), [](const Member& one) { return !one.problem.empty(); });
   return found == members.end() ? nullptr : &*found;
 }
 
@@ -101,14 +101,14 @@ std::uint32_t Rollout::CommonLevel() const {
 Result<Rollout> SurveyRollout(const ConnectionArguments& connection) {
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
   if (!client.ok()) return client.status();
-  const Result<etcdserverpb::MemberListResponse> list = PresentMembers(**client);
+  const Result<etcdserverpb::MemberListResponse> list = ListMembersLinearizable(**client);
   if (!list.ok()) return list.status();
   Rollout rollout;
   for (const etcdserverpb::Member& listed : list->members()) {
     Rollout::Member& member = rollout.members.emplace_back();
     member.name = listed.name().empty() ? Hex(listed.id()) : listed.name();
     member.votes = !listed.islearner();
-    member.trouble = Printable(ExamineMember(listed, connection, &member, &rollout).message());
+    member.problem = Printable(ExamineMember(listed, connection, &member, &rollout).message());
   }
   std::sort(rollout.members.begin(), rollout.members.end(),
             [](const auto& a, const auto& b) { return std::tie(a.leads, a.name) < std::tie(b.leads, b.name); });

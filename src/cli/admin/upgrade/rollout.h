@@ -18,7 +18,7 @@ struct Rollout {
   struct Member {
     std::string name;
     std::string host;
-    std::string trouble;  // empty: it is well
+    std::string problem;  // empty: it is well
     std::string version;
     bool leads = false;
     bool votes = false;

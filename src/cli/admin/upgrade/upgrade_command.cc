@@ -31,14 +31,14 @@ struct UpgradeArguments : ConnectionArguments {
 
 // Until all are well, or --wait is over. `restarting` is not well in its former life: a command may return before the
 // member has even stopped.
-Result<Rollout> AwaitWell(const UpgradeArguments& arguments, const Rollout::Member* restarting = nullptr) {
+Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollout::Member* restarting = nullptr) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::duration<double>(arguments.wait_seconds);
   for (;;) {
     Result<Rollout> rollout = SurveyRollout(arguments);
     if (rollout.ok() && restarting != nullptr) {
       for (Rollout::Member& member : rollout->members) {
         const bool same = member.name == restarting->name && member.incarnation == restarting->incarnation;
-        if (same && member.trouble.empty()) member.trouble = "has not restarted";
+        if (same && member.problem.empty()) member.problem = "has not restarted";
       }
     }
     const StatusCode code = rollout.status().code();
@@ -49,11 +49,11 @@ Result<Rollout> AwaitWell(const UpgradeArguments& arguments, const Rollout::Memb
   }
 }
 
-Status AllWell(const Result<Rollout>& rollout) {
+Status CheckAllHealthy(const Result<Rollout>& rollout) {
   if (!rollout.ok()) return rollout.status();
   const Rollout::Member* unwell = rollout->Unwell();
   return unwell == nullptr ? Status::Ok()
-                           : Status::FailedPrecondition(PastedWord(unwell->name) + " " + unwell->trouble);
+                           : Status::FailedPrecondition(PastedWord(unwell->name) + " " + unwell->problem);
 }
 
 std::string TimeOfRise(const Rollout& rollout) {
@@ -88,13 +88,13 @@ void PrintRollout(const Rollout& rollout, bool json) {
   Table table({"NAME", "QUORATE", "KNOWS LEVEL", "STATE"});
   std::vector<JsonObject> members;
   for (const Rollout::Member& member : rollout.members) {
-    const std::string well = member.leads ? "well, leads" : "well";
+    const std::string healthy_text = member.leads ? "well, leads" : "well";
     table.Add({PastedWord(member.name), member.version.empty() ? "?" : PastedWord(member.version),
-               member.knows == 0 ? "?" : std::to_string(member.knows), member.trouble.empty() ? well : member.trouble});
+               member.knows == 0 ? "?" : std::to_string(member.knows), member.problem.empty() ? healthy_text : member.problem});
     JsonObject& one = members.emplace_back().AddBytes("name", member.name).AddBytes("version", member.version);
     one.Add("knows_level", std::uint64_t{member.knows})
         .Add("is_leader", member.leads)
-        .AddBytes("trouble", member.trouble);
+        .AddBytes("trouble", member.problem);
   }
   if (!json) return PrintLine(table.Text() + NextStep(rollout) + "\n" + RollbackText(rollout));
   JsonObject line;
@@ -105,7 +105,7 @@ void PrintRollout(const Rollout& rollout, bool json) {
 }
 
 int CheckUpgrade(const UpgradeArguments& arguments) {
-  const Result<Rollout> rollout = AwaitWell(arguments);
+  const Result<Rollout> rollout = WaitUntilHealthy(arguments);
   if (!rollout.ok()) return Fail("upgrade check", rollout.status());
   PrintRollout(*rollout, arguments.json);
   return rollout->Unwell() == nullptr ? kExitGood : kExitRefused;
@@ -129,7 +129,7 @@ int RunUpgrade(const UpgradeArguments& arguments) {
   };
   std::vector<std::string> done;
   for (Result<Rollout> rollout = SurveyRollout(arguments);;) {
-    if (const Status well = AllWell(rollout); !well.ok()) return stop(well);
+    if (const Status health = CheckAllHealthy(rollout); !health.ok()) return stop(health);
     const auto next = std::find_if(rollout->members.begin(), rollout->members.end(), [&done](const auto& one) {
       return std::find(done.begin(), done.end(), one.name) == done.end();
     });
@@ -139,20 +139,20 @@ int RunUpgrade(const UpgradeArguments& arguments) {
     }
     if (const Status ran = RunForMember(*arguments.command, *next); !ran.ok()) return stop(ran);
     done.push_back(next->name);
-    rollout = AwaitWell(arguments, &*next);
+    rollout = WaitUntilHealthy(arguments, &*next);
   }
 }
 
 // An alarm does not stand in its way. That every member is there, the one that is asked checks again.
 int FinishUpgrade(const UpgradeArguments& arguments) {
-  const Result<Rollout> rollout = AwaitWell(arguments);
+  const Result<Rollout> rollout = WaitUntilHealthy(arguments);
   if (!rollout.ok()) return Fail("upgrade finish", rollout.status());
   const std::uint32_t common = rollout->CommonLevel();
   for (const Rollout::Member& member : rollout->members) {
     const bool blocks_rise = common != 0 && common <= rollout->level && &member == rollout->Behind();
     if (member.knows != 0 && !blocks_rise) continue;
     const std::string why =
-        member.trouble.empty() ? "runs an older build, or has --feature-level-max: upgrade it first" : member.trouble;
+        member.problem.empty() ? "runs an older build, or has --feature-level-max: upgrade it first" : member.problem;
     return Fail("upgrade finish", Status::FailedPrecondition(PastedWord(member.name) + " " + why));
   }
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);

@@ -36,7 +36,7 @@ Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments) {
 Result<std::unique_ptr<Client>> Client::Open(const Ensemble& ensemble) {
   std::string failures;
   for (const client::Endpoint& server : ensemble.servers) {
-    Result<std::unique_ptr<Link>> link = Link::Dial(server, ensemble.patience);
+    Result<std::unique_ptr<Link>> link = Link::Dial(server, ensemble.timeout);
     Status status = link.status();
     if (link.ok()) {
       auto client = std::make_unique<Client>(*std::move(link));

@@ -25,7 +25,7 @@ using frontend::zookeeper::Op;
 struct Ensemble {
   std::vector<client::Endpoint> servers;
   std::string login;  // NAME:PASSWORD of the scheme digest, or empty
-  Milliseconds patience{};
+  Milliseconds timeout{};
 };
 Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments);
 

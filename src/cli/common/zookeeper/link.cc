@@ -33,8 +33,8 @@ env::TlsSession::Outcome InTheClear(env::TlsWire::Outcome done, Progress next) {
 
 }  // namespace
 
-Result<std::unique_ptr<Link>> Link::Dial(const client::Endpoint& server, Milliseconds patience) {
-  std::unique_ptr<Link> link(new Link(server.ToString(), patience));
+Result<std::unique_ptr<Link>> Link::Dial(const client::Endpoint& server, Milliseconds timeout) {
+  std::unique_ptr<Link> link(new Link(server.ToString(), timeout));
   RETURN_IF_ERROR(link->Connect(server));
   if (server.tls == nullptr) return link;
   link->tls_ = server.tls->Dial(*link, server.host);
@@ -60,7 +60,7 @@ Status Link::Connect(const client::Endpoint& server) {
     if (error != EINPROGRESS) continue;
     error = ETIMEDOUT;
     socklen_t size = sizeof error;
-    if (Poll(POLLOUT, patience_)) ::getsockopt(descriptor_, SOL_SOCKET, SO_ERROR, &error, &size);
+    if (Poll(POLLOUT, timeout_)) ::getsockopt(descriptor_, SOL_SOCKET, SO_ERROR, &error, &size);
   }
   ::freeaddrinfo(found);
   if (error != 0) return Failure(std::strerror(error));
@@ -120,7 +120,7 @@ bool Link::Poll(int events, Milliseconds wait) const {
 Status Link::Await(Progress wanted) const {
   if (wanted == Progress::kEnded) return Failure("it closed the connection");
   if (wanted == Progress::kFailed) return Failure(tls_->failure());
-  const bool ready = wanted == Progress::kOk || Poll(wanted == Progress::kWantRead ? POLLIN : POLLOUT, patience_);
+  const bool ready = wanted == Progress::kOk || Poll(wanted == Progress::kWantRead ? POLLIN : POLLOUT, timeout_);
   return ready ? Status::Ok() : Failure("no answer in time");
 }
 

@@ -20,7 +20,7 @@ using Milliseconds = std::chrono::milliseconds;
 class Link final : private env::TlsWire {
  public:
   // Every failure is UNAVAILABLE, and names the server.
-  static Result<std::unique_ptr<Link>> Dial(const client::Endpoint& server, Milliseconds patience);
+  static Result<std::unique_ptr<Link>> Dial(const client::Endpoint& server, Milliseconds timeout);
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
   ~Link() override;
@@ -31,7 +31,7 @@ class Link final : private env::TlsWire {
   Status Failure(const std::string& why) const { return Status::Unavailable(name_ + ": " + why); }
 
  private:
-  Link(std::string name, Milliseconds patience) : name_(std::move(name)), patience_(patience) {}
+  Link(std::string name, Milliseconds timeout) : name_(std::move(name)), timeout_(timeout) {}
 
   Status Connect(const client::Endpoint& server);
   Status Fill(std::size_t bytes);
@@ -42,7 +42,7 @@ class Link final : private env::TlsWire {
   Outcome Write(std::string_view from) override;
 
   const std::string name_;
-  const Milliseconds patience_;
+  const Milliseconds timeout_;
   int descriptor_ = -1;
   std::unique_ptr<env::TlsSession> tls_;
   std::string input_;

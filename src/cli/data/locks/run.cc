@@ -49,7 +49,7 @@ class Wakeups {
   const sigset_t& mask_before() const { return mask_before_; }
   void Ring() const { ::eventfd_write(bell_, 1); }
   // True: `fd` is readable.
-  bool Sleep(int fd = -1) const {
+  bool Wait(int fd = -1) const {
     pollfd all[] = {{fd, POLLIN, 0}, {signals_, POLLIN, 0}, {bell_, POLLIN, 0}};
     ::poll(all, 3, kAllowEveryMs);
     eventfd_t rung = 0;
@@ -113,34 +113,34 @@ TakeLock RequestOf(const LockWish& wish, const Wakeups& wakeups) {
 }
 
 // Until the warden is done.
-void Accompany(const quorate::Grant& grant, Warden& warden, Wakeups& wakeups) {
+void Accompany(const quorate::Grant& grant, Supervisor& supervisor, Wakeups& wakeups) {
   using State = quorate::Grant::State;
   State told = State::kHeld;
   do {
     const auto now = client::BootTime();  // first, so that a pause here makes the deadline earlier
     const auto left = grant.left();
     if (left.count() > 0) {
-      warden.Allow(grant.token().number, now + left);
+      supervisor.Allow(grant.token().number, now + left);
     } else {
-      warden.Stop();
+      supervisor.Stop();
     }
     while (const auto signal = wakeups.TakeSignal()) {
       // A terminal sends Ctrl-C to the command as well, and for many a second one means more than the first.
       const bool typed = signal->ssi_code == SI_KERNEL && signal->ssi_signo != SIGHUP;
-      if (!typed) warden.Signal(static_cast<int>(signal->ssi_signo));
+      if (!typed) supervisor.Signal(static_cast<int>(signal->ssi_signo));
     }
     const State state = grant.state();
     if (std::exchange(told, state) == state || state == State::kLost) continue;
     Remark(grant.token().lock + (state == State::kHeld ? " is renewed again" : " is in doubt: no member renews it"));
-  } while (!wakeups.Sleep(warden.fd()));
+  } while (!wakeups.Wait(supervisor.fd()));
 }
 
 int TakeAndRun(const std::string& endpoints, const quorate::ClientOptions& options, const LockWish& wish,
                const std::vector<std::string>& command, Wakeups& wakeups) {
   const TakeLock request = RequestOf(wish, wakeups);
-  Warden warden;
+  Supervisor supervisor;
   const auto grace = std::chrono::nanoseconds(request.options.ttl) / kGracesPerTtl;
-  const Status forked = warden.Fork(command, grace, wakeups.mask_before());
+  const Status forked = supervisor.Fork(command, grace, wakeups.mask_before());
   if (!forked.ok()) return FailToRun(kRunCommand, forked.message());
 
   std::promise<Reply<quorate::Grant>> promise;
@@ -154,7 +154,7 @@ int TakeAndRun(const std::string& endpoints, const quorate::ClientOptions& optio
   client.Start(request, answered, {.stop = cancel.get_token()});
   int interrupted = 0;
   while (answer.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
-    wakeups.Sleep();
+    wakeups.Wait();
     if (const auto signal = wakeups.TakeSignal()) {
       interrupted = static_cast<int>(signal->ssi_signo);
       cancel.request_stop();
@@ -164,8 +164,8 @@ int TakeAndRun(const std::string& endpoints, const quorate::ClientOptions& optio
   if (interrupted != 0) return 128 + interrupted;
   if (!grant.ok()) return FailToLock(kRunCommand, {static_cast<StatusCode>(grant.error().code), grant.error().text});
 
-  Accompany(*grant, warden, wakeups);
-  const std::optional<int> status = warden.Finish();
+  Accompany(*grant, supervisor, wakeups);
+  const std::optional<int> status = supervisor.Finish();
   if (!status) Remark(wish.name + " is lost: the command was ended");
   const Reply<quorate::Done> released = grant->Release();
   if (!released.ok())

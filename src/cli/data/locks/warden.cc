@@ -112,7 +112,7 @@ int Oversee(int socket, pid_t command, std::chrono::nanoseconds deadline, std::c
   return outcome;
 }
 
-[[noreturn]] void BeWarden(int socket, const std::vector<std::string>& command, std::chrono::nanoseconds grace,
+[[noreturn]] void SupervisorMain(int socket, const std::vector<std::string>& command, std::chrono::nanoseconds grace,
                            const sigset_t& mask) {
   sigset_t all;
   sigfillset(&all);
@@ -137,7 +137,7 @@ void SendToSupervisor(int socket, const SupervisorMessage& message) {
 
 }  // namespace
 
-Status Warden::Fork(const std::vector<std::string>& command, std::chrono::nanoseconds grace, const sigset_t& mask) {
+Status Supervisor::Fork(const std::vector<std::string>& command, std::chrono::nanoseconds grace, const sigset_t& mask) {
   std::error_code error;
   if (std::filesystem::read_symlink("/proc/self", error) != std::to_string(::getpid())) {
     return Status::Internal("/proc is not mounted for this process: the command's children could not be found");
@@ -152,30 +152,30 @@ Status Warden::Fork(const std::vector<std::string>& command, std::chrono::nanose
   pid_ = ::fork();
   if (pid_ == 0) {
     ::close(ends[0]);
-    BeWarden(ends[1], command, grace, mask);
+    SupervisorMain(ends[1], command, grace, mask);
   }
   ::close(ends[1]);
   return pid_ > 0 ? Status::Ok() : Status::Internal(std::string("fork: ") + std::strerror(errno));
 }
 
-Warden::~Warden() {
+Supervisor::~Supervisor() {
   if (socket_ >= 0) ::close(socket_);
   if (pid_ > 0) ::waitpid(pid_, nullptr, 0);
 }
 
-void Warden::Allow(std::int64_t token, std::chrono::nanoseconds deadline) {
+void Supervisor::Allow(std::int64_t token, std::chrono::nanoseconds deadline) {
   SendToSupervisor(socket_, {token, deadline});
 }
 
-void Warden::Signal(int signal) {
+void Supervisor::Signal(int signal) {
   SendToSupervisor(socket_, {.signal = signal});
 }
 
-void Warden::Stop() {
+void Supervisor::Stop() {
   ::shutdown(socket_, SHUT_WR);
 }
 
-std::optional<int> Warden::Finish() {
+std::optional<int> Supervisor::Finish() {
   ::waitpid(std::exchange(pid_, -1), nullptr, 0);
   int outcome = kCutShort;
   ssize_t got = 0;

@@ -19,12 +19,12 @@
 
 namespace quorate::cli {
 
-class Warden {
+class Supervisor {
  public:
-  Warden() = default;
-  Warden(const Warden&) = delete;
-  Warden& operator=(const Warden&) = delete;
-  ~Warden();
+  Supervisor() = default;
+  Supervisor(const Supervisor&) = delete;
+  Supervisor& operator=(const Supervisor&) = delete;
+  ~Supervisor();
 
   // `grace`: between TERM and KILL. `mask`: the signals that are blocked in the command.
   Status Fork(const std::vector<std::string>& command, std::chrono::nanoseconds grace, const sigset_t& mask);

@@ -15,14 +15,14 @@ namespace {
 
 // Runs `ask` with the one argument as a lease's id.
 template <class Ask>
-int WithLease(Call& call, const char* needs, Ask ask, double patience_seconds = 0) {
+int WithLease(Call& call, const char* needs, Ask ask, double timeout_seconds = 0) {
   if (call.arguments.size() != 1) return Refuse(kExitBadArguments, needs);
   const Result<std::int64_t> id = ParseInt(call.arguments[0], 16);
   if (!id.ok()) {
     return Refuse(kExitBadArguments, "bad lease ID arg (" + id.status().message() + "), expecting ID in Hex");
   }
   return WithClient(
-      call, [&](client::EtcdClient& client) { return ask(client, *id); }, patience_seconds);
+      call, [&](client::EtcdClient& client) { return ask(client, *id); }, timeout_seconds);
 }
 
 // etcdctl's JSON of most of these is not that of the message.

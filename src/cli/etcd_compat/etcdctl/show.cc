@@ -113,9 +113,9 @@ int ReadConnection(Call& call) {
   return 0;
 }
 
-int WithClient(Call& call, const std::function<int(client::EtcdClient& client)>& run, double patience_seconds) {
+int WithClient(Call& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds) {
   if (const int exit = ReadConnection(call); exit != 0) return exit;
-  if (patience_seconds > 0) call.connection.timeout_seconds = patience_seconds;
+  if (timeout_seconds > 0) call.connection.timeout_seconds = timeout_seconds;
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(call.connection);
   return client.ok() ? run(**client) : Refuse(kExitBadArguments, client.status().message());
 }

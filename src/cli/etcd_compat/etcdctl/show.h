@@ -18,7 +18,7 @@ int ReadConnection(Call& call);
 // The exit status of `run`, or of why there is no client. `patience_seconds`: how long a call may take, in place of
 // --command-timeout; a watch goes on when a member is back, however long there was none.
 inline constexpr double kForever = 1e6;
-int WithClient(Call& call, const std::function<int(client::EtcdClient& client)>& run, double patience_seconds = 0);
+int WithClient(Call& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds = 0);
 
 // What a call ended with; who is not let in at all ends with 2.
 int RefuseAnswer(const Status& status, int exit = kExitError, const std::string& failed = {});

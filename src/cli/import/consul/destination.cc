@@ -12,7 +12,7 @@ using state::Verb;
 constexpr char kImportRoute[] = "quorate/import";
 constexpr char kMembersService[] = "consul";
 constexpr std::size_t kImportBytesAtOnce = 512 << 10;
-constexpr std::uint64_t kReadBackNs = 120 * kNsPerSecond;
+constexpr std::uint64_t kReadTimeoutNs = 120 * kNsPerSecond;
 
 // The keys of those in `held` that have the same `field` as one in `wanted`.
 template <class Record>
@@ -28,7 +28,7 @@ void AddTwins(const Rows& existing, const Rows& wanted, std::string Record::*fie
 
 Status Destination::Read() {
   Question question = servers_.Get(kImportRoute);
-  question.timeout_ns = kReadBackNs;
+  question.timeout_ns = kReadTimeoutNs;
   Result<std::string> body = BodyOf(servers_.Await(std::move(question)));
   RETURN_IF_ERROR(body.status());
   const std::optional<state::Operations> operations = state::OperationsOf({*std::move(body)});

@@ -41,8 +41,8 @@ v1::ImportZnodesRequest::Znode WireOf(const coord::ImportedZnode& node) {
 }  // namespace
 
 // The znodes that nobody erases may be as an earlier import left them.
-TreeWriter::TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double> patience)
-    : cluster_(cluster), patience_(patience) {
+TreeWriter::TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double> timeout)
+    : cluster_(cluster), timeout_(timeout) {
   step_.set_begins(true);
   for (const std::string_view path :
        {std::string_view("/"), coord::kSystemZnode, coord::kQuotaZnode, coord::kConfigZnode}) {
@@ -166,7 +166,7 @@ Status TreeWriter::Insist(const std::function<Status()>& call) const {
   for (const auto since = std::chrono::steady_clock::now();; std::this_thread::sleep_for(kResendAfter)) {
     Status status = call();
     const bool away = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
-    if (!away || std::chrono::steady_clock::now() - since > patience_) return status;
+    if (!away || std::chrono::steady_clock::now() - since > timeout_) return status;
   }
 }
 

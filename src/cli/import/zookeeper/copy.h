@@ -23,7 +23,7 @@ namespace quorate::cli::zookeeper {
 class TreeWriter {
  public:
   // `patience`: how long the cluster may be away.
-  TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double> patience);
+  TreeWriter(client::EtcdClient& cluster, std::chrono::duration<double> timeout);
 
   bool Put(const coord::ImportedZnode& node);  // false: it has no parent here
   void Erase(const std::string& path);         // with all below it
@@ -49,7 +49,7 @@ class TreeWriter {
   Status End(const Image& image, Revision zxid);
 
   client::EtcdClient& cluster_;
-  const std::chrono::duration<double> patience_;
+  const std::chrono::duration<double> timeout_;
   std::map<std::string, WrittenZnode, std::less<>> written_;  // once step_ is executed
   v1::ImportZnodesRequest step_;
   std::size_t step_bytes_ = 0;

@@ -38,7 +38,7 @@ class Mover {
       : arguments_(arguments),
         source_(source),
         voters_(std::move(voters)),
-        writer_(cluster, std::chrono::duration<double>(arguments.patience_seconds)),
+        writer_(cluster, std::chrono::duration<double>(arguments.unavailable_timeout_seconds)),
         follower_(source, writer_) {}
 
   int Run() {

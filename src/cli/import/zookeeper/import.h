@@ -17,7 +17,7 @@ struct MoveArguments {
   std::vector<std::string> directories;
   std::string voters;
   bool stopped = false;
-  double patience_seconds = 60;
+  double unavailable_timeout_seconds = 60;
 };
 
 int MoveIn(const MoveArguments& arguments);  // the exit status

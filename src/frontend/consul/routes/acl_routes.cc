@@ -11,7 +11,7 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::string_view kReservedIds = "00000000-0000-0000-0000-0000000000";
-constexpr std::uint64_t kTokenLifeMinNs = 60 * kNsPerSecond, kTokenLifeMaxNs = 86'400 * kNsPerSecond;
+constexpr std::uint64_t kTokenTtlMinNs = 60 * kNsPerSecond, kTokenTtlMaxNs = 86'400 * kNsPerSecond;
 
 template <class Record>
 std::string Noun() {
@@ -255,25 +255,25 @@ Status ChooseId(const Call& call, const std::string& field, std::string* id) {
              : Status();
 }
 
-Status BeginToken(const Call& call, std::uint64_t life_ns, Token* token) {
+Status BeginToken(const Call& call, std::uint64_t ttl_ns, Token* token) {
   RETURN_IF_ERROR(ChooseId(call, "AccessorID", &token->id));
   RETURN_IF_ERROR(ChooseId(call, "SecretID", &token->secret));
   token->created_ns = call.api.group().clock.WallNs();
   if (token->expires_ns != 0) {
-    if (life_ns != 0) return Error("Token Expiration TTL and Expiration Time cannot both be set");
+    if (ttl_ns != 0) return Error("Token Expiration TTL and Expiration Time cannot both be set");
     if (token->expires_ns <= token->created_ns) return Error("ExpirationTime cannot be before CreateTime");
-    life_ns = static_cast<std::uint64_t>(token->expires_ns - token->created_ns);
+    ttl_ns = static_cast<std::uint64_t>(token->expires_ns - token->created_ns);
   }
-  if (life_ns == 0) return {};
-  if (const std::uint64_t bound = std::clamp(life_ns, kTokenLifeMinNs, kTokenLifeMaxNs); bound != life_ns) {
-    return Error(std::string("ExpirationTime cannot be ") + (life_ns < bound ? "less" : "more") + " than " +
-                 DurationText(bound) + " in the future (was " + DurationText(life_ns) + ")");
+  if (ttl_ns == 0) return {};
+  if (const std::uint64_t bound = std::clamp(ttl_ns, kTokenTtlMinNs, kTokenTtlMaxNs); bound != ttl_ns) {
+    return Error(std::string("ExpirationTime cannot be ") + (ttl_ns < bound ? "less" : "more") + " than " +
+                 DurationText(bound) + " in the future (was " + DurationText(ttl_ns) + ")");
   }
-  token->expires_ns = token->created_ns + static_cast<std::int64_t>(life_ns);
+  token->expires_ns = token->created_ns + static_cast<std::int64_t>(ttl_ns);
   return {};
 }
 
-Status ContinueToken(const Call& call, std::uint64_t life_ns, Token* token) {
+Status ContinueToken(const Call& call, std::uint64_t ttl_ns, Token* token) {
   const std::string& id = call.request.name;
   if (!token->id.empty() && token->id != id)
     return BadRequest("Bad request: Token Accessor ID in URL and payload do not match");
@@ -282,7 +282,7 @@ Status ContinueToken(const Call& call, std::uint64_t life_ns, Token* token) {
   if (!token->secret.empty() && token->secret != old->secret)
     return Error("Changing a tokens SecretID is not permitted");
   if (token->local != old->local) return Error("cannot toggle local mode of " + id);
-  if (life_ns != 0 || (token->expires_ns != 0 && token->expires_ns != old->expires_ns))
+  if (ttl_ns != 0 || (token->expires_ns != 0 && token->expires_ns != old->expires_ns))
     return Error("Cannot change expiration time of " + id);
   token->id = old->id;
   token->secret = old->secret;
@@ -308,12 +308,12 @@ Status PutToken(Call& call) {
   Input in(call.request.BodyOrEmptyObject());
   Token token = ParseToken(in.root());
   RETURN_IF_ERROR(AddTemplated(call, in.root(), &token.grants));
-  const std::uint64_t life_ns = in["ExpirationTTL"].Duration();
+  const std::uint64_t ttl_ns = in["ExpirationTTL"].Duration();
   if (in["ExpirationTTL"].raw().find('-') < 2) return Error("Token Expiration TTL should be > 0");
   RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));
   RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
   if (call.request.name.ends_with("/clone")) return CloneToken(call, token.description);
-  RETURN_IF_ERROR(call.request.name.empty() ? BeginToken(call, life_ns, &token) : ContinueToken(call, life_ns, &token));
+  RETURN_IF_ERROR(call.request.name.empty() ? BeginToken(call, ttl_ns, &token) : ContinueToken(call, ttl_ns, &token));
   RETURN_IF_ERROR(ResolveGrants(call.store(), &token.grants));
   RETURN_IF_ERROR(ResolveLinks<Role>(call.store(), &token.roles));
   return token.legacy_rules.empty() ? SaveAcl(call, std::move(token))

@@ -68,8 +68,8 @@ Status SayWound(Call& call, const Outcome& outcome) {
 
 Status Define(const Call& call, Check check, Operations* operations) {
   check.by_agent = !call.request.node.empty();
-  std::uint64_t& patience_ns = check.definition.deregister_after_ns;
-  if (patience_ns != 0) patience_ns = std::max(patience_ns, call.options().deregister_after_min_ns);
+  std::uint64_t& deregister_after_ns = check.definition.deregister_after_ns;
+  if (deregister_after_ns != 0) deregister_after_ns = std::max(deregister_after_ns, call.options().deregister_after_min_ns);
   operations->push_back(Op(Verb::kRedefine, check));
   return MayChange(call, check);
 }

@@ -50,9 +50,9 @@ void ShowMember(Output& out, const Member& member, const Node* node, const std::
 std::vector<Member> MembersAndAgents(const Call& call) {
   std::vector<Member> all = call.api.group().members();
   for (const Node& node : call.store().All<Node>()) {
-    const Check* pulse = call.store().Find<Check>(OnNode(node.name, kSerfHealth));
-    if (pulse != nullptr && pulse->by_agent)
-      all.push_back({{}, node.name, node.address, 0, false, pulse->status != kCritical});
+    const Check* serf_check = call.store().Find<Check>(OnNode(node.name, kSerfHealth));
+    if (serf_check != nullptr && serf_check->by_agent)
+      all.push_back({{}, node.name, node.address, 0, false, serf_check->status != kCritical});
   }
   return all;
 }

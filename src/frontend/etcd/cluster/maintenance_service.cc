@@ -43,7 +43,7 @@ void MaintenanceService::Status(std::string_view message, const Reply& reply) {
                                 answer.mutable_downgradeinfo();
                                 if (!view.leader) answer.add_errors(NoLeader().message());
                                 for (const coord::Alarm& alarm : status.alarms) answer.add_errors(AlarmText(alarm));
-                                for (std::string& trouble : status.troubles) answer.add_errors(std::move(trouble));
+                                for (std::string& problem : status.problems) answer.add_errors(std::move(problem));
                                 reply.Send(answer);
                               });
 }

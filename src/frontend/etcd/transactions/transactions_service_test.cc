@@ -144,7 +144,7 @@ TEST_F(TransactionsTest, WhoBeginsAnewTakesOverWhatIsOpen) {
 
 TEST_F(TransactionsTest, WhatIsWrongIsRefusedInWords) {
   EXPECT_EQ(Begin("my-order").status().code(), StatusCode::kInvalidArgument);
-  EXPECT_EQ(Begin(FreshId(2 * txn::kIdLifeMs)).status().code(), StatusCode::kFailedPrecondition);
+  EXPECT_EQ(Begin(FreshId(2 * txn::kIdAgeMaxMs)).status().code(), StatusCode::kFailedPrecondition);
   const std::string id = FreshId();
   ASSERT_TRUE(Begin(id).ok());
   // The outcomes would mean nothing.

@@ -93,9 +93,9 @@ void Holders::Acquire(Claim& claim) {
 }
 
 bool Holders::CountsOnLock(const Claim& claim) const {
-  const std::uint64_t lives_until_ns = claim.checked ? claim.acquired_ns : claim.renewed_ns + AtLeast(2 * kTtlMs);
+  const std::uint64_t valid_until_ns = claim.checked ? claim.acquired_ns : claim.renewed_ns + AtLeast(2 * kTtlMs);
   return claim.granted && !claim.released &&
-         now() < std::min(lives_until_ns, claim.destroyed_ns) + AtLeast(claim.delay_ms);
+         now() < std::min(valid_until_ns, claim.destroyed_ns) + AtLeast(claim.delay_ms);
 }
 
 }  // namespace quorate::sim::consul

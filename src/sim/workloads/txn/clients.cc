@@ -35,7 +35,7 @@ class Clients::Running {
   void Start() {
     operator_.Start();
     for (std::uint64_t client = 0; client < std::max<std::uint64_t>(clients_, 1); ++client) Turn();
-    DoChore();
+    RunPeriodicTask();
   }
 
   void StopKilling() {
@@ -93,9 +93,9 @@ class Clients::Running {
     random_.Chance(250) ? bank_.Transfer(next) : appenders_.Ask(next);
   }
 
-  void DoChore() {
+  void RunPeriodicTask() {
     if (stopped_) return;
-    callers_.Within(3 * kSecond, [this] { DoChore(); });
+    callers_.Within(3 * kSecond, [this] { RunPeriodicTask(); });
     if (random_.Chance(400)) return bank_.BackUp();
     callers_.AtAnyNode([this](Member& member) {
       const std::vector<txn::Part> spaces = callers_.Spaces();

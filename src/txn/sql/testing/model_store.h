@@ -55,7 +55,7 @@ class ModelStore {
     switch (guard.is) {
       case Guard::Is::kAbsent:
         return found == keys_.end();
-      case Guard::Is::kPresent:
+      case Guard::Is::kExists:
         return found != keys_.end();
       case Guard::Is::kUnchanged:
         return found != keys_.end() && found->second.changed == guard.revision;
