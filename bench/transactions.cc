@@ -78,9 +78,9 @@ class Account {
   void Both(const std::string& postgresql, const std::string& mariadb) {
     Expect(PQsendQuery(pg_, postgresql.c_str()) == 1, PQerrorMessage(pg_));
     Expect(mysql_real_query(my_, mariadb.data(), mariadb.size()) == 0, mysql_error(my_));
-    while (PGresult* const answer = PQgetResult(pg_)) {
-      const bool good = PQresultStatus(answer) == PGRES_COMMAND_OK;
-      PQclear(answer);
+    while (PGresult* const result = PQgetResult(pg_)) {
+      const bool good = PQresultStatus(result) == PGRES_COMMAND_OK;
+      PQclear(result);
       Expect(good, PQerrorMessage(pg_));
     }
   }

@@ -40,7 +40,7 @@ Client& Of(const void* context) {
   return *static_cast<Client*>(const_cast<void*>(context));
 }
 
-void Take(Client& client);
+void AcquireLock(Client& client);
 void List(Client& client);
 
 void OnListed(int result, const String_vector* nodes, const void* context) {
@@ -54,7 +54,7 @@ void OnListed(int result, const String_vector* nodes, const void* context) {
     ++grants;
     const auto released = [](int deleted, const void* whose) {
       Must(deleted);
-      Take(Of(whose));
+      AcquireLock(Of(whose));
     };
     return Must(zoo_adelete(client.handle, (client.lock + client.node).c_str(), -1, released, &client));
   }
@@ -76,7 +76,7 @@ void Create(Client& client, const std::string& path, int flags, string_completio
   Must(zoo_acreate(client.handle, path.c_str(), "", 0, &ZOO_OPEN_ACL_UNSAFE, flags, then, &client));
 }
 
-void Take(Client& client) {
+void AcquireLock(Client& client) {
   if (ending) {
     ++idle;
     return;
@@ -129,7 +129,7 @@ int main(int count, char** arguments) {
     });
   }
   while (folders < locks) Run(clients, 0.01);
-  for (Client& client : clients) Take(client);
+  for (Client& client : clients) AcquireLock(client);
   Run(clients, std::stod(arguments[3]));
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
   std::puts("");

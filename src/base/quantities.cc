@@ -43,7 +43,7 @@ constexpr std::array<Unit, 15> kSizes{{{"", 1},
                                        {"Gi", 1 << 30},
                                        {"Ti", std::uint64_t{1} << 40}}};
 
-std::string_view TakeDigits(std::string_view* text) {
+std::string_view ConsumeDigits(std::string_view* text) {
   const std::string_view digits = text->substr(0, std::min(text->find_first_not_of(kDigits), text->size()));
   text->remove_prefix(digits.size());
   return digits;
@@ -68,11 +68,11 @@ struct Decimal {
   }
 };
 
-std::optional<Decimal> TakeDecimal(std::string_view* text) {
-  Decimal number{TakeDigits(text), {}};
+std::optional<Decimal> ConsumeDecimal(std::string_view* text) {
+  Decimal number{ConsumeDigits(text), {}};
   if (text->starts_with('.')) {
     text->remove_prefix(1);
-    number.fraction = TakeDigits(text);
+    number.fraction = ConsumeDigits(text);
   }
   if (number.whole.empty() && number.fraction.empty()) return std::nullopt;
   return number;
@@ -120,7 +120,7 @@ Result<std::uint64_t> ParseDuration(std::string_view text, std::uint64_t bare_un
   const bool bare = rest.find_first_not_of("0123456789.") == std::string_view::npos;
   std::uint64_t total = 0;
   while (!rest.empty()) {
-    const std::optional<Decimal> number = TakeDecimal(&rest);
+    const std::optional<Decimal> number = ConsumeDecimal(&rest);
     const std::string_view name = rest.substr(0, std::min(rest.find_first_of("0123456789."), rest.size()));
     rest.remove_prefix(name.size());
     const std::uint64_t unit = bare ? bare_unit_ns : UnitOf(kTimes, name);
@@ -134,7 +134,7 @@ Result<std::uint64_t> ParseDuration(std::string_view text, std::uint64_t bare_un
 
 Result<std::uint64_t> ParseBytes(std::string_view text) {
   std::string_view rest = Trim(text);
-  const std::optional<Decimal> number = TakeDecimal(&rest);
+  const std::optional<Decimal> number = ConsumeDecimal(&rest);
   const std::uint64_t unit = UnitOf(kSizes, Trim(rest));
   const std::optional<std::uint64_t> bytes = number && unit != 0 ? number->Times(unit, kBytesMax) : std::nullopt;
   if (!bytes) return Wrong(text, "a number of bytes like 1048576, 50MiB or 2GB");

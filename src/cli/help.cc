@@ -64,7 +64,7 @@ std::string Joined(const std::vector<std::string>& words) {
   return text;
 }
 
-std::vector<const CLI::App*> ShownCommands(const CLI::App& app) {
+std::vector<const CLI::App*> VisibleSubcommands(const CLI::App& app) {
   return app.get_subcommands([](const CLI::App* command) { return !command->get_group().empty(); });
 }
 
@@ -91,7 +91,7 @@ std::string FlagsText(const CLI::App& command, bool all) {
 
 std::string CommandGroups(const CLI::App& root) {
   std::vector<std::string> rest;
-  for (const CLI::App* command : ShownCommands(root)) rest.push_back(command->get_name());
+  for (const CLI::App* command : VisibleSubcommands(root)) rest.push_back(command->get_name());
   std::string text;
   const auto add = [&text](std::string_view title, const std::vector<std::string>& names) {
     if (!names.empty()) text += Row(std::string(title), Joined(names));
@@ -113,7 +113,7 @@ std::string Path(const CLI::App& app) {
 }
 
 std::string UsageOf(const CLI::App& app) {
-  std::string text = AsTyped(Path(app) + (ShownCommands(app).empty() ? "" : " COMMAND"));
+  std::string text = AsTyped(Path(app) + (VisibleSubcommands(app).empty() ? "" : " COMMAND"));
   for (const CLI::Option* argument : ArgumentsOf(app)) {
     const std::string name = argument->get_name(true);
     text += argument->get_required() ? " " + name : " [" + name + "]";
@@ -132,8 +132,8 @@ class HelpFormatter final : public CLI::FormatterBase {
       for (const CLI::Option* argument : ArgumentsOf(*app)) {
         if (!argument->get_description().empty()) text += Row(argument->get_name(true), argument->get_description());
       }
-      if (!ShownCommands(*app).empty()) text += "\nCommands:\n";
-      for (const CLI::App* command : ShownCommands(*app)) {
+      if (!VisibleSubcommands(*app).empty()) text += "\nCommands:\n";
+      for (const CLI::App* command : VisibleSubcommands(*app)) {
         text += Row(command->get_name(), AsTyped(command->get_description()));
       }
       text += FlagsText(*app, mode == CLI::AppFormatMode::All);

@@ -25,8 +25,8 @@ TEST(Version, ScriptsFindEtcdsTwoLinesFirstAndOursBehindThem) {
   try {
     app.parse("--version");
     FAIL();
-  } catch (const CLI::CallForVersion& asked) {
-    EXPECT_EQ(asked.what() + std::string("\n"), text);
+  } catch (const CLI::CallForVersion& version_request) {
+    EXPECT_EQ(version_request.what() + std::string("\n"), text);
   }
 }
 

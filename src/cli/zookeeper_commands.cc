@@ -10,7 +10,7 @@
 namespace quorate::cli::zookeeper {
 namespace {
 
-void AddAnswerOptions(CLI::App& command, ConnectionArguments* arguments) {
+void AddTimeoutAndJsonOptions(CLI::App& command, ConnectionArguments* arguments) {
   command.add_option("--timeout", arguments->timeout_seconds, "how long an answer may take")
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
@@ -30,7 +30,7 @@ void AddZnode(CLI::App& app, Action* action) {
     command->add_option("--servers", all->endpoints, "ports for ZooKeeper's clients: host:port,...")
         ->capture_default_str();
     AddSecurityOptions(*command, "", all.get());
-    AddAnswerOptions(*command, all.get());
+    AddTimeoutAndJsonOptions(*command, all.get());
     command->callback([all, action, verb] {
       all->verb = verb;
       *action = [all] { return RunZnode(*all); };
@@ -85,7 +85,7 @@ void AddImport(CLI::App& parent, Action* action) {
   command->add_option("--patience", all->unavailable_timeout_seconds, "how long that cluster may be away")
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
-  AddAnswerOptions(*command, &all->to);
+  AddTimeoutAndJsonOptions(*command, &all->to);
   AddSpaceOption(*command, "", &all->to);
   AddSecurityOptions(*command, "", &all->to);
   AddSecurityOptions(*command, "from-", &all->from);

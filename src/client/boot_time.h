@@ -14,6 +14,6 @@ inline std::chrono::nanoseconds BootTime() {
 }
 
 // Timers stand still while the machine sleeps, so who waits for a BootTime reads it at least this often.
-inline constexpr std::chrono::nanoseconds kBootTimeLook = std::chrono::milliseconds(100);
+inline constexpr std::chrono::nanoseconds kBootTimePollInterval = std::chrono::milliseconds(100);
 
 }  // namespace quorate::client

@@ -27,30 +27,30 @@ class LeadershipTest : public testing::TestWithParam<Protocol> {
     core_ = MakeCore(GetParam(), options, {}).value();
   }
   // Takes what there is, on a disk that is done at once, until there is nothing more.
-  void Settle() {
+  void DrainReady() {
     while (core_->HasReady()) {
       const Ready ready = core_->TakeReady();
-      if (ready.leadership) told_ = ready.leadership;
+      if (ready.leadership) leadership_ = ready.leadership;
       if (ready.write) core_->Step(Persisted{ready.write->seq});
       if (!ready.decided.empty()) core_->Step(Applied{ready.decided.back().index});
     }
   }
 
   std::unique_ptr<Core> core_;
-  std::optional<Leadership> told_;
+  std::optional<Leadership> leadership_;
 };
 
 TEST_P(LeadershipTest, TheOnlyVoterLeadsAndSaysWhetherItsCommandsMayComeLate) {
-  for (int ticks = 0; ticks < 200 && !(told_ && told_->established); ++ticks) {
+  for (int ticks = 0; ticks < 200 && !(leadership_ && leadership_->established); ++ticks) {
     core_->Step(Tick{});
-    Settle();
+    DrainReady();
   }
-  ASSERT_TRUE(told_.has_value());
-  EXPECT_EQ(told_->role, Role::kLeader);
-  EXPECT_EQ(told_->leader, kOnly);
-  EXPECT_TRUE(told_->established);
-  EXPECT_GT(told_->ballot.number, 0u);
-  EXPECT_EQ(told_->may_come_late, GetParam() == Protocol::kPaxos);
+  ASSERT_TRUE(leadership_.has_value());
+  EXPECT_EQ(leadership_->role, Role::kLeader);
+  EXPECT_EQ(leadership_->leader, kOnly);
+  EXPECT_TRUE(leadership_->established);
+  EXPECT_GT(leadership_->ballot.number, 0u);
+  EXPECT_EQ(leadership_->may_come_late, GetParam() == Protocol::kPaxos);
 }
 
 TEST(RaftLeadership, ALearnerThatIsGivenASnapshotOfWhatItHasStillKnowsItsLeader) {

@@ -36,7 +36,7 @@ class AdmissionTest : public testing::Test {
   void BreakLevel() { kind_.level = 2; }
   void BreakAlarms() { kind_.needs_agreeing_members = true; }
 
-  std::string Judge() { return state_->admission.Judge(envelope_, Plan(body_, kind_)).message(); }
+  std::string Refusal() { return state_->admission.Judge(envelope_, Plan(body_, kind_)).message(); }
   std::uint64_t Turns() { return *state_->sessions.LastSequence(kSession); }
 
  private:
@@ -56,42 +56,42 @@ constexpr char kNotCapable[] = "etcdserver: not capable";
 constexpr char kCorrupt[] = "etcdserver: corrupt cluster";
 
 TEST_F(AdmissionTest, WhatBreaksNoRuleRunsAndHasHadItsTurn) {
-  EXPECT_EQ(Judge(), "");
+  EXPECT_EQ(Refusal(), "");
   EXPECT_EQ(Turns(), 1u);
 }
 
 TEST_F(AdmissionTest, TheTurnComesBeforeTheGroup) {
   BreakGroup();
-  EXPECT_EQ(Judge(), kOtherGroup);
+  EXPECT_EQ(Refusal(), kOtherGroup);
   BreakTurn();
-  EXPECT_EQ(Judge(), kGap);
+  EXPECT_EQ(Refusal(), kGap);
   EXPECT_EQ(Turns(), 0u) << "neither was this session's next command";
 }
 
 TEST_F(AdmissionTest, TheGroupComesBeforeRights) {
   BreakRights();
   BreakGroup();
-  EXPECT_EQ(Judge(), kOtherGroup);
+  EXPECT_EQ(Refusal(), kOtherGroup);
   EXPECT_EQ(Turns(), 0u);
 }
 
 TEST_F(AdmissionTest, RightsComeBeforeTheLevel) {
   BreakLevel();
   BreakRights();
-  EXPECT_EQ(Judge(), kNobody);
+  EXPECT_EQ(Refusal(), kNobody);
   EXPECT_EQ(Turns(), 1u) << "it was refused, and those behind it go on";
 }
 
 TEST_F(AdmissionTest, TheLevelComesBeforeAlarms) {
   BreakAlarms();
   BreakLevel();
-  EXPECT_EQ(Judge(), kNotCapable);
+  EXPECT_EQ(Refusal(), kNotCapable);
   EXPECT_EQ(Turns(), 1u);
 }
 
 TEST_F(AdmissionTest, AlarmsComeLast) {
   BreakAlarms();
-  EXPECT_EQ(Judge(), kCorrupt);
+  EXPECT_EQ(Refusal(), kCorrupt);
   EXPECT_EQ(Turns(), 1u);
 }
 

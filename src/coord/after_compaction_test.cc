@@ -11,7 +11,7 @@
 namespace quorate::coord {
 namespace {
 
-class Told final : public WatchSink {
+class RecordingSink final : public WatchSink {
  public:
   void OnEvents(std::int64_t, Revision, std::vector<WatchEvent> some) override { events += some.size(); }
   void OnCompacted(std::int64_t watch, Revision) override { compacted.insert(watch); }
@@ -23,22 +23,22 @@ class Told final : public WatchSink {
 TEST(AfterCompactionTest, EachOfManyWatchesBelowItIsTold) {
   MachineHarness m;
   for (int i = 0; i < 10; ++i) m.Put("k", std::to_string(i));
-  Told told;
+  RecordingSink sink;
   const std::size_t watches = 2 * WatchLimits().group + 1;
   for (std::size_t i = 1; i <= watches; ++i) {
     WatchRequest request;
     request.key = "k";
     request.id = static_cast<std::int64_t>(i);
     request.start_revision = 2;
-    m->watches().Add(request, &told);
+    m->watches().Add(request, &sink);
   }
   m.Apply(CompactRequest{8});
   for (int turn = 0; turn < 100; ++turn) {
     m->watches().Pump();
     m.Settle();
   }
-  EXPECT_EQ(told.compacted.size(), watches);
-  EXPECT_EQ(told.events, 0u);
+  EXPECT_EQ(sink.compacted.size(), watches);
+  EXPECT_EQ(sink.events, 0u);
   EXPECT_EQ(m->watches().size(), 0u);
 }
 

@@ -75,7 +75,7 @@ std::vector<std::pair<CommandBody, std::string>> GoldenSpaceBodies() {
 
 std::vector<std::pair<CommandBody, std::string>> GoldenTransactionBodies() {
   return {{PreparePart{"t", std::make_shared<const TxnRequest>(), {{"a", "b", 3}}}, "460174000000010161016206"},
-          {SettleParts{"s"}, "470173"},
+          {ApplyPartActions{"s"}, "470173"},
           {ForgetOutcomes{3}, "4803"},
           {SetGate{3, 4}, "490304"}};
 }

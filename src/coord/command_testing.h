@@ -236,7 +236,7 @@ inline CommandBody TransactionBody() {
   const int which = *rc::gen::inRange(0, 8);
   if (which == 7) return SetGate{1, *rc::gen::element<std::uint64_t>(0, 3'000)};
   if (which == 6) return ForgetOutcomes{attempt.number + 1};
-  if (which >= 3) return SettleParts{Encode(std::vector<across::Step>{{attempt, move}})};
+  if (which >= 3) return ApplyPartActions{Encode(std::vector<across::Step>{{attempt, move}})};
   return PreparePart{Encode(across::AttemptSpec{attempt, mode, {GroupId(1)}, Key(), attempt.number, 0, which == 0}),
                      std::make_shared<const TxnRequest>(Txn(1))};
 }

@@ -10,7 +10,7 @@ void Execution::CommitKeys() const {
   if (!events.empty()) watches.OnApplied(keys().revision(), std::move(events));
 }
 
-void Execution::SettleLocks() const {
+void Execution::GrantFreedLocks() const {
   for (LockNotice& notice : state.locks.Grant(now_ns())) lock_reader.OnNotice(std::move(notice));
   watches.OnApplied(keys().revision(), {});  // tickets and tokens are revisions
 }

@@ -26,7 +26,7 @@ struct Execution {
   // Ends the transaction that is open on the timeline, and tells the watches what it wrote.
   void CommitKeys() const;
   // After tickets have come or gone, outside a transaction: grants what has become free, and tells who waits.
-  void SettleLocks() const;
+  void GrantFreedLocks() const;
 };
 
 }  // namespace quorate::coord

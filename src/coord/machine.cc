@@ -278,8 +278,8 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
     if (command.ok()) {
       Execute(*command, outcome.get());
       if (!participant().idle()) NoteObstacle(entry, outcome.get());
-      znodes_.Tell(command->envelope, *outcome);
-      if (std::holds_alternative<ChangeConsul>(command->body)) consul_.Tell();
+      znodes_.Publish(command->envelope, *outcome);
+      if (std::holds_alternative<ChangeConsul>(command->body)) consul_.NotifyListeners();
     } else {
       outcome->status = command.status();  // damaged before it came into the log: no member executes it
       CHECK(outcome->status.code() != StatusCode::kUnimplemented)
@@ -319,7 +319,7 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
 }
 
 void GroupMachine::NoteObstacle(const consensus::Entry& entry, CommandOutcome* outcome) {
-  const std::optional<across::AttemptId> obstacle = state_->participant->TakeObstacle();
+  const std::optional<across::AttemptId> obstacle = state_->participant->TakeBlocker();
   if (!obstacle) return;
   if (outcome->status.ok()) return expiry_.Hurry();  // it has passed over a session
   outcome->body = PartReply{across::Encode(across::TurnedAway{*obstacle, entry.payload.ToString()})};
@@ -444,9 +444,9 @@ void GroupMachine::ReadTxn(const Identity& who, const TxnRequest& request,
 
 void GroupMachine::ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) {
   store::ReadSet reads;
-  Result<PartReply> reply = participant().Answer(who, query, &reads);
+  Result<PartReply> reply = participant().AnswerQuery(who, query, &reads);
   if (reads.missing.empty()) return done(std::move(reply));
-  Answer<PartReply>([this, who, query](store::ReadSet* set) { return participant().Answer(who, query, set); },
+  Answer<PartReply>([this, who, query](store::ReadSet* set) { return participant().AnswerQuery(who, query, set); },
                     std::make_shared<store::ReadSet>(std::move(reads)), 1, std::move(done));
 }
 

@@ -16,18 +16,18 @@ constexpr int kAttemptsMax = 5;
 constexpr std::uint64_t kRenewalShare = 10;  // a token is prolonged when a tenth of its life is gone
 
 // Whether it stands for another identity when the auth revision has moved on.
-bool MovesOn(const Credential& shown) {
-  return std::holds_alternative<ShownUser>(shown) || std::holds_alternative<ShownToken>(shown);
+bool MovesOn(const Credential& credential) {
+  return std::holds_alternative<UserCredential>(credential) || std::holds_alternative<TokenCredential>(credential);
 }
 
-using ToldAnswer = std::function<void(Result<Answer>)>;
+using AnswerCallback = std::function<void(Result<Answer>)>;
 
 bool IsLinearizableReadOfSeveral(const Query& query) {
-  if (const auto* asked = std::get_if<RangeQuery>(&query)) {
-    return !asked->range.end.empty() && !asked->serializable && asked->range.revision <= 0;
+  if (const auto* request = std::get_if<RangeQuery>(&query)) {
+    return !request->range.end.empty() && !request->serializable && request->range.revision <= 0;
   }
-  const auto* asked = std::get_if<TxnQuery>(&query);
-  return asked != nullptr && !asked->serializable;
+  const auto* request = std::get_if<TxnQuery>(&query);
+  return request != nullptr && !request->serializable;
 }
 
 // The rights that apply will ask for, by this member's state.
@@ -52,7 +52,7 @@ CommandOutcome EarlyRefusal(const Machine& machine, const Command& command, Stat
   return outcome;
 }
 
-void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, ToldAnswer done) {
+void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, AnswerCallback done) {
   backend.Propose(context, {{}, std::move(txn)}, [done = std::move(done)](Result<CommandOutcome> outcome) {
     if (!outcome.ok()) return done(outcome.status());
     if (!outcome->status.ok()) return done(outcome->status);
@@ -62,7 +62,7 @@ void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, 
 
 // A range may be of any length: the log only finds a revision at which none of it is held.
 void ReadAtFreeRevision(Backend& backend, const std::weak_ptr<const bool>& alive, const RequestContext& context,
-                        const RangeQuery& query, const ToldAnswer& done) {
+                        const RangeQuery& query, const AnswerCallback& done) {
   TxnRequest count;
   count.success.emplace_back(RangeRequest{.key = query.range.key, .end = query.range.end, .count_only = true});
   ReadInLog(backend, context, std::move(count), [=, &backend](const Result<Answer>& counted) {
@@ -84,29 +84,29 @@ void ReadAtFreeRevision(Backend& backend, const std::weak_ptr<const bool>& alive
 
 // ---- who asks
 
-Result<Identity> MachineBackend::Identify(const Credential& shown) {
-  if (const auto* known = std::get_if<Identity>(&shown)) return *known;
+Result<Identity> MachineBackend::Identify(const Credential& credential) {
+  if (const auto* known = std::get_if<Identity>(&credential)) return *known;
   const Auth& auth = machine().auth();
-  if (const auto* user = std::get_if<ShownUser>(&shown)) return Identity{user->name, auth.revision()};
+  if (const auto* user = std::get_if<UserCredential>(&credential)) return Identity{user->name, auth.revision()};
   Result<Identity> found = errors::InvalidAuthToken();
-  if (const auto* token = std::get_if<ShownToken>(&shown)) found = IdentifyToken(*token);
+  if (const auto* token = std::get_if<TokenCredential>(&credential)) found = IdentifyToken(*token);
   if (!found.ok() && !auth.enabled()) return Identity();  // nobody asks for it
   return found;
 }
 
-Result<Identity> MachineBackend::IdentifyToken(const ShownToken& shown) {
-  const Tokens::Token* found = machine().FindToken(shown.index, shown.secret_digest);
+Result<Identity> MachineBackend::IdentifyToken(const TokenCredential& token) {
+  const Tokens::Token* found = machine().FindToken(token.index, token.secret_digest);
   if (found == nullptr) return errors::InvalidAuthToken();
   const std::uint64_t left_ms = machine().TokenLifeLeftMs(*found);
-  if (left_ms + found->ttl_ms / kRenewalShare <= found->ttl_ms) OnTokenUsed(shown.index, found->ttl_ms);
+  if (left_ms + found->ttl_ms / kRenewalShare <= found->ttl_ms) OnTokenUsed(token.index, found->ttl_ms);
   return Identity{found->user, machine().auth().revision()};
 }
 
-MachineBackend::Opinion MachineBackend::Judge(const Credential& shown, Right right) {
-  const auto* token = std::get_if<ShownToken>(&shown);
+MachineBackend::Opinion MachineBackend::Authorize(const Credential& credential, Right right) {
+  const auto* token = std::get_if<TokenCredential>(&credential);
   const bool ahead = token != nullptr && token->index > machine().applied();  // it was given out a moment ago
   if (right == Right::kNone || !machine().auth().enabled()) return {{}, !ahead};
-  const Result<Identity> who = Identify(shown);
+  const Result<Identity> who = Identify(credential);
   if (!who.ok()) return {who.status(), !ahead};
   const Access& access = machine().access();
   const Status may = right == Right::kUser ? access.CheckUser(*who) : access.CheckAdmin(*who);
@@ -114,12 +114,12 @@ MachineBackend::Opinion MachineBackend::Judge(const Credential& shown, Right rig
 }
 
 void MachineBackend::Admit(const RequestContext& context, Right right, std::function<void(Status)> done) {
-  const Opinion now = Judge(context.who, right);
+  const Opinion now = Authorize(context.who, right);
   if (now.certain) return done(now.may);
-  ReadBarrier(context, [this, shown = context.who, right, done = std::move(done),
+  ReadBarrier(context, [this, credential = context.who, right, done = std::move(done),
                         alive = std::weak_ptr<const bool>(alive_)](const Status& passed) {
     if (alive.expired()) return;
-    done(passed.ok() ? Judge(shown, right).may : passed);
+    done(passed.ok() ? Authorize(credential, right).may : passed);
   });
 }
 
@@ -192,12 +192,12 @@ void MachineBackend::ReadWhenFree(const RequestContext& context, Query&& query, 
           });
 }
 
-void MachineBackend::ReadNow(const Credential& shown, Query&& query, DoneReading&& done) {
+void MachineBackend::ReadNow(const Credential& credential, Query&& query, DoneReading&& done) {
   const auto run = [&](const Identity& who) {
-    std::visit([&](auto& asked) { Run(who, std::move(asked), std::move(done)); }, query);
+    std::visit([&](auto& request) { Run(who, std::move(request), std::move(done)); }, query);
   };
-  if (const auto* known = std::get_if<Identity>(&shown)) return run(*known);  // mostly nobody
-  const Result<Identity> who = Identify(shown);
+  if (const auto* known = std::get_if<Identity>(&credential)) return run(*known);  // mostly nobody
+  const Result<Identity> who = Identify(credential);
   who.ok() ? run(*who) : done(who.status());
 }
 
@@ -209,9 +209,9 @@ std::function<void(Result<Response>)> MachineBackend::AtRevision(DoneReading&& d
   };
 }
 
-template <class Looked>
-void MachineBackend::Run(const Identity& who, Looked&& query, DoneReading&& done) {
-  Result<AnswerBody> body = Look(who, query);
+template <class QueryType>
+void MachineBackend::Run(const Identity& who, QueryType&& query, DoneReading&& done) {
+  Result<AnswerBody> body = EvaluateQuery(who, query);
   if (!body.ok()) return done(body.status());
   done(Answer{machine().revision(), *std::move(body)});
 }
@@ -253,12 +253,12 @@ void MachineBackend::Run(const Identity&, HashQuery&& query, DoneReading&& done)
 }
 
 // An unauthorized request is not weighed. It is not refused here either, because a refusal may need a read barrier.
-Result<AnswerBody> MachineBackend::Look(const Identity& who, const SizeQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const SizeQuery& query) {
   const Access& access = machine().access();
-  if (const auto* asked = std::get_if<RangeQuery>(&query.of)) {
-    const bool nothing = !access.CheckRead(who, asked->range.key, asked->range.end).ok() ||
-                         (asked->whole_or_nothing && !RestOf(*asked).empty());
-    return AnswerBody(nothing ? 0 : machine().ReadBytes(asked->range));
+  if (const auto* request = std::get_if<RangeQuery>(&query.of)) {
+    const bool nothing = !access.CheckRead(who, request->range.key, request->range.end).ok() ||
+                         (request->whole_or_nothing && !RestOf(*request).empty());
+    return AnswerBody(nothing ? 0 : machine().ReadBytes(request->range));
   }
   const CommandBody& body = *std::get<std::shared_ptr<const CommandBody>>(query.of);
   if (!access.CheckCommand(who, Plan(body)).ok()) return AnswerBody(std::uint64_t{0});
@@ -267,37 +267,37 @@ Result<AnswerBody> MachineBackend::Look(const Identity& who, const SizeQuery& qu
   return AnswerBody(machine().ReadBytes(body));
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity& who, const LeaseQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const LeaseQuery& query) {
   const Access& access = machine().access();
   RETURN_IF_ERROR(query.with_keys ? access.CheckLeaseKeys(who, query.id) : access.CheckUser(who));
   return AnswerBody(machine().Lease(query.id, query.with_keys));
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity& who, const LeasesQuery&) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const LeasesQuery&) {
   RETURN_IF_ERROR(machine().access().CheckAllLeases(who));
   return AnswerBody(machine().Leases());
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity&, const MembersQuery&) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const MembersQuery&) {
   return AnswerBody(members());
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity&, const StatusQuery&) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const StatusQuery&) {
   return AnswerBody(StatusInfo{machine().size_bytes(), machine().alarms(), problems()});
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity&, const AuthQuery&) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const AuthQuery&) {
   return AnswerBody(AuthState{machine().auth().enabled(), machine().auth().revision()});
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity& who, const UserQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const UserQuery& query) {
   if (who.principal != query.name) RETURN_IF_ERROR(machine().access().CheckAdmin(who));
   const Auth::User* user = machine().auth().FindUser(query.name);
   if (user == nullptr) return errors::UserNotFound();
   return AnswerBody(UserRecord{{}, user->no_password, user->roles});
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity& who, const RoleQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const RoleQuery& query) {
   const Auth& auth = machine().auth();
   if (!auth.HasRole(who.principal, query.name)) RETURN_IF_ERROR(machine().access().CheckAdmin(who));
   const auto found = auth.roles().find(query.name);
@@ -306,7 +306,7 @@ Result<AnswerBody> MachineBackend::Look(const Identity& who, const RoleQuery& qu
   return AnswerBody(found->second);
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity& who, const NamesQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const NamesQuery& query) {
   RETURN_IF_ERROR(machine().access().CheckAdmin(who));
   Names names;
   const auto list = [&names](const auto& all) {
@@ -316,7 +316,7 @@ Result<AnswerBody> MachineBackend::Look(const Identity& who, const NamesQuery& q
   return AnswerBody(std::move(names));
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity&, const PasswordQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const PasswordQuery& query) {
   const Auth& auth = machine().auth();
   if (!auth.enabled()) return errors::AuthNotEnabled();
   const Auth::User* user = auth.FindUser(query.user);
@@ -324,12 +324,12 @@ Result<AnswerBody> MachineBackend::Look(const Identity&, const PasswordQuery& qu
 }
 
 // An open range as such: one permission for a key, or several for all keys that there are, is less.
-Result<AnswerBody> MachineBackend::Look(const Identity& who, const MayReadQuery& query) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& who, const MayReadQuery& query) {
   RETURN_IF_ERROR(machine().access().CheckRead(who, query.key, query.end));
   return AnswerBody();
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity&, const NodeCall&) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const NodeCall&) {
   return Status::FailedPrecondition("quorate: this is asked in the space default");
 }
 
@@ -347,7 +347,7 @@ void MachineBackend::Run(const Identity& who, AwaitTicket&& query, DoneReading&&
   machine().locks().Await(who, std::move(query), AtRevision<TicketState>(std::move(done)));
 }
 
-Result<AnswerBody> MachineBackend::Look(const Identity&, const StopAwaiting& stop) {
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const StopAwaiting& stop) {
   machine().locks().Stop(stop);
   return AnswerBody();
 }

@@ -59,28 +59,28 @@ class MachineBackend : public Backend {
     bool certain = false;  // whatever this member has not yet heard
   };
 
-  Result<Identity> Identify(const Credential& shown);
-  Result<Identity> IdentifyToken(const ShownToken& shown);
-  Opinion Judge(const Credential& shown, Right right);
+  Result<Identity> Identify(const Credential& credential);
+  Result<Identity> IdentifyToken(const TokenCredential& token);
+  Opinion Authorize(const Credential& credential, Right right);
   // `caught_up`: a read barrier has passed since the request arrived, so a refusal is not due to lag.
   void ProposeAgain(const RequestContext& context, Command&& command, int attempts, bool caught_up, Done&& done);
 
-  Result<AnswerBody> Look(const Identity& who, const LeaseQuery& query);
-  Result<AnswerBody> Look(const Identity& who, const LeasesQuery&);
-  Result<AnswerBody> Look(const Identity& who, const MembersQuery&);
-  Result<AnswerBody> Look(const Identity& who, const StatusQuery&);
-  Result<AnswerBody> Look(const Identity& who, const AuthQuery&);
-  Result<AnswerBody> Look(const Identity& who, const UserQuery& query);
-  Result<AnswerBody> Look(const Identity& who, const RoleQuery& query);
-  Result<AnswerBody> Look(const Identity& who, const NamesQuery& query);
-  Result<AnswerBody> Look(const Identity& who, const PasswordQuery& query);
-  Result<AnswerBody> Look(const Identity& who, const MayReadQuery& query);
-  Result<AnswerBody> Look(const Identity& who, const SizeQuery& query);
-  Result<AnswerBody> Look(const Identity& who, const StopAwaiting& stop);
-  static Result<AnswerBody> Look(const Identity& who, const NodeCall& unserved);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const LeaseQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const LeasesQuery&);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const MembersQuery&);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const StatusQuery&);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const AuthQuery&);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const UserQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const RoleQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const NamesQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const PasswordQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const MayReadQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const SizeQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& who, const StopAwaiting& stop);
+  static Result<AnswerBody> EvaluateQuery(const Identity& who, const NodeCall& unserved);
   std::string RestOf(const RangeQuery& query);  // where a part of it ends; empty: it is all of it
   using DoneReading = std::function<void(Result<Answer>)>;
-  void ReadNow(const Credential& shown, Query&& query, DoneReading&& done);
+  void ReadNow(const Credential& credential, Query&& query, DoneReading&& done);
   void ReadWhenFree(const RequestContext& context, Query&& query, DoneReading&& done);
   void Run(const Identity& who, PartQuery&& query, DoneReading&& done);
   void Run(const Identity& who, RangeQuery&& query, DoneReading&& done);
@@ -89,8 +89,8 @@ class MachineBackend : public Backend {
   void Run(const Identity& who, TokenQuery&& query, DoneReading&& done);
   void Run(const Identity& who, LocksQuery&& query, DoneReading&& done);
   void Run(const Identity& who, AwaitTicket&& query, DoneReading&& done);
-  template <class Looked>
-  void Run(const Identity& who, Looked&& query, DoneReading&& done);
+  template <class QueryType>
+  void Run(const Identity& who, QueryType&& query, DoneReading&& done);
   // `done` with the answer and the revision at which it is given.
   template <class Response>
   std::function<void(Result<Response>)> AtRevision(DoneReading&& done);

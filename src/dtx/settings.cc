@@ -312,7 +312,7 @@ bool NamesDefault(Reader& reader) {
 }
 
 // The keys of the space that has the ledger need no vote: they are written with the decision.
-void TakeLedgersKeys(const std::string& own, Steps* steps) {
+void ExtractLedgerSpaceKeys(const std::string& own, Steps* steps) {
   const auto space = FindSpace(*steps, own);
   if (space == steps->spaces.end()) return;
   steps->keys.mutable_compare()->Swap(space->part.mutable_compare());
@@ -360,7 +360,7 @@ Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfi
   for (const toml::table* const table : StepsOfKind(*reader, "statement"))
     ReadStatement(*reader, *table, databases, &steps);
   const bool idle = std::ranges::all_of(steps.spaces, [](const auto& one) { return one.part.success().empty(); });
-  if (!databases.empty()) TakeLedgersKeys(unnamed, &steps);
+  if (!databases.empty()) ExtractLedgerSpaceKeys(unnamed, &steps);
   for (const toml::table* const table : StepsOfKind(*reader, "space")) ReadSpace(*reader, *table, &steps);
   if (!reader->status().ok()) return reader->status();
   if (steps.databases.empty() && idle) return Status::InvalidArgument(path + " has no step");

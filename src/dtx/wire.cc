@@ -65,12 +65,12 @@ struct Make {
   }
 };
 struct Read {
-  bool Succeeded(const etcdserverpb::TxnResponse& answer) const { return answer.succeeded(); }
-  const etcdserverpb::TxnResponse& Nested(const etcdserverpb::TxnResponse& answer) const {
-    return answer.responses_size() > 0 ? answer.responses(0).response_txn() : answer;
+  bool Succeeded(const etcdserverpb::TxnResponse& response) const { return response.succeeded(); }
+  const etcdserverpb::TxnResponse& Nested(const etcdserverpb::TxnResponse& response) const {
+    return response.responses_size() > 0 ? response.responses(0).response_txn() : response;
   }
-  void AddFound(const etcdserverpb::TxnResponse& answer, txn::StoreAnswer* to) const {
-    for (const etcdserverpb::ResponseOp& one : answer.responses()) AddRange(one.response_range(), to);
+  void AddFound(const etcdserverpb::TxnResponse& response, txn::StoreResponse* to) const {
+    for (const etcdserverpb::ResponseOp& one : response.responses()) AddRange(one.response_range(), to);
   }
 };
 
@@ -95,22 +95,22 @@ bool Touches(const RequestOp& operation) {
 
 }  // namespace
 
-etcdserverpb::TxnRequest ToTxn(const txn::StoreTransaction& asked, const v1::DecideRequest* program) {
+etcdserverpb::TxnRequest ToTxn(const txn::StoreTransaction& transaction, const v1::DecideRequest* program) {
   etcdserverpb::TxnRequest request;
-  txn::FillRequest(asked, Make{program}, &request);
+  txn::FillRequest(transaction, Make{program}, &request);
   return request;
 }
 
-void AddRange(const etcdserverpb::RangeResponse& range, txn::StoreAnswer* answer) {
+void AddRange(const etcdserverpb::RangeResponse& range, txn::StoreResponse* answer) {
   for (const mvccpb::KeyValue& stored : range.kvs()) {
     answer->found.push_back({stored.key(), stored.value(), stored.create_revision(), stored.mod_revision()});
   }
 }
 
-txn::StoreAnswer FromTxn(const txn::StoreTransaction& asked, const etcdserverpb::TxnResponse& answer) {
-  txn::StoreAnswer result = txn::ReadAnswer(asked, Read(), answer);
-  result.cluster = answer.header().cluster_id();
-  result.revision = answer.header().revision();
+txn::StoreResponse FromTxn(const txn::StoreTransaction& transaction, const etcdserverpb::TxnResponse& response) {
+  txn::StoreResponse result = txn::ParseResponse(transaction, Read(), response);
+  result.cluster = response.header().cluster_id();
+  result.revision = response.header().revision();
   return result;
 }
 

@@ -15,10 +15,10 @@
 namespace quorate::dtx {
 
 // `program` brings its compares and operations, where the ledger has a place for them; may be null.
-etcdserverpb::TxnRequest ToTxn(const txn::StoreTransaction& asked, const v1::DecideRequest* program);
-txn::StoreAnswer FromTxn(const txn::StoreTransaction& asked, const etcdserverpb::TxnResponse& answer);
+etcdserverpb::TxnRequest ToTxn(const txn::StoreTransaction& transaction, const v1::DecideRequest* program);
+txn::StoreResponse FromTxn(const txn::StoreTransaction& transaction, const etcdserverpb::TxnResponse& response);
 // One answer for several ranges that were read.
-void AddRange(const etcdserverpb::RangeResponse& range, txn::StoreAnswer* answer);
+void AddRange(const etcdserverpb::RangeResponse& range, txn::StoreResponse* answer);
 
 // INVALID_ARGUMENT: it touches the ledger's own keys, whose outcomes would then mean nothing.
 Status CheckProgram(const v1::DecideRequest& program);

@@ -33,7 +33,7 @@ std::optional<KnownPeers> GetKnownPeers(Reader* r) {
   return r->Done() ? std::optional(std::move(peers)) : std::nullopt;
 }
 
-PeerVerdict Judge(const KnownPeer& known, const IncarnationInfo& info) {
+PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info) {
   if (known.rolled_back) return PeerVerdict::kRolledBack;
   if (info.incarnation < known.incarnation) return PeerVerdict::kOver;
   if (!info.found) return PeerVerdict::kWelcome;
@@ -66,10 +66,10 @@ void PeerMemory::Met(ReplicaId peer, const IncarnationInfo& info) {
   known.found = info.found;
   known.start = info.start;
   known.position = std::max(known.position, info.found.value_or(0));
-  KeepNow();
+  Persist();
 }
 
-void PeerMemory::Told(ReplicaId peer, std::uint64_t position) {
+void PeerMemory::OnPosition(ReplicaId peer, std::uint64_t position) {
   KnownPeer& known = known_[peer];
   if (position <= known.position) return;
   known.position = position;
@@ -80,7 +80,7 @@ void PeerMemory::Condemn(ReplicaId peer) {
   KnownPeer& known = known_[peer];
   if (known.rolled_back) return;
   known.rolled_back = true;
-  KeepNow();
+  Persist();
 }
 
 void PeerMemory::Learn(const KnownPeers& others) {
@@ -98,13 +98,13 @@ void PeerMemory::Learn(const KnownPeers& others) {
   }
 }
 
-void PeerMemory::Keep() {
-  if (changed_) KeepNow();
+void PeerMemory::PersistIfChanged() {
+  if (changed_) Persist();
 }
 
-void PeerMemory::KeepNow() {
+void PeerMemory::Persist() {
   changed_ = false;
-  if (keep_) keep_(known_);
+  if (persist_) persist_(known_);
 }
 
 }  // namespace quorate::env

@@ -45,7 +45,7 @@ enum class PeerVerdict : std::uint8_t {
   kOver,     // a life before the one that is known: its last call comes late, or it was set back and lives
   kRolledBack,  // it has less than it had said is durable
 };
-PeerVerdict Judge(const KnownPeer& known, const IncarnationInfo& info);
+PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info);
 
 // As a message has them, and the file DIR/lives. Total: garbage gives nothing.
 void PutKnownPeers(const KnownPeers& peers, Writer* w);
@@ -54,26 +54,26 @@ std::optional<KnownPeers> GetKnownPeers(Reader* r);
 class PeerMemory {
  public:
   // `keep` is to make all of it durable, soon; may be empty.
-  explicit PeerMemory(KnownPeers known = {}, std::function<void(const KnownPeers&)> keep = nullptr)
-      : known_(std::move(known)), keep_(std::move(keep)) {}
+  explicit PeerMemory(KnownPeers known = {}, std::function<void(const KnownPeers&)> persist = nullptr)
+      : known_(std::move(known)), persist_(std::move(persist)) {}
 
   KnownPeer of(ReplicaId peer) const;
   const KnownPeers& all() const { return known_; }
 
   // It is linked. REQUIRES that it is welcome.
   void Met(ReplicaId peer, const IncarnationInfo& info);
-  void Told(ReplicaId peer, std::uint64_t position);
+  void OnPosition(ReplicaId peer, std::uint64_t position);
   void Condemn(ReplicaId peer);
   // What another member remembers. So a newcomer, and one that has lost its memory, know as much as whom they talk to.
   void Learn(const KnownPeers& others);
   // Now and then: what was told since the last time is kept.
-  void Keep();
+  void PersistIfChanged();
 
  private:
-  void KeepNow();
+  void Persist();
 
   KnownPeers known_;
-  std::function<void(const KnownPeers&)> keep_;
+  std::function<void(const KnownPeers&)> persist_;
   bool changed_ = false;
 };
 

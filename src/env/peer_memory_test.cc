@@ -13,20 +13,20 @@ IncarnationInfo MakeInfo(std::uint64_t incarnation, std::optional<std::uint64_t>
 
 class PeerMemoryTest : public ::testing::Test {
  protected:
-  PeerVerdict Verdict(const IncarnationInfo& info) const { return Judge(memory_.of(kPeer), info); }
+  PeerVerdict Verdict(const IncarnationInfo& info) const { return CheckIncarnation(memory_.of(kPeer), info); }
 
-  KnownPeers kept_;
-  int times_kept_ = 0;
+  KnownPeers persisted_;
+  int persist_count_ = 0;
   PeerMemory memory_{{}, [this](const KnownPeers& known) {
-                       kept_ = known;
-                       ++times_kept_;
+                       persisted_ = known;
+                       ++persist_count_;
                      }};
 };
 
 TEST_F(PeerMemoryTest, AMemberThatComesBackWithAllItHadToldIsWelcome) {
   EXPECT_EQ(Verdict(MakeInfo(3, 10)), PeerVerdict::kWelcome);
   memory_.Met(kPeer, MakeInfo(3, 10));
-  memory_.Told(kPeer, 25);
+  memory_.OnPosition(kPeer, 25);
   EXPECT_EQ(Verdict(MakeInfo(3, 10)), PeerVerdict::kWelcome) << "the same life, a new connection";
   EXPECT_EQ(Verdict(MakeInfo(4, 25)), PeerVerdict::kWelcome);
   EXPECT_EQ(Verdict(MakeInfo(9, 40)), PeerVerdict::kWelcome);
@@ -34,8 +34,8 @@ TEST_F(PeerMemoryTest, AMemberThatComesBackWithAllItHadToldIsWelcome) {
 
 TEST_F(PeerMemoryTest, OneThatComesBackWithLessWasSetBack) {
   memory_.Met(kPeer, MakeInfo(3, 10));
-  memory_.Told(kPeer, 25);
-  memory_.Told(kPeer, 20);  // overtaken on its way
+  memory_.OnPosition(kPeer, 25);
+  memory_.OnPosition(kPeer, 20);  // overtaken on its way
   EXPECT_EQ(Verdict(MakeInfo(4, 24)), PeerVerdict::kRolledBack);
   EXPECT_EQ(Verdict(MakeInfo(3, 9)), PeerVerdict::kRolledBack) << "another start that has the same number";
   EXPECT_EQ(Verdict({Incarnation(3), 10, 1}), PeerVerdict::kRolledBack) << "and from the same state";
@@ -43,7 +43,7 @@ TEST_F(PeerMemoryTest, OneThatComesBackWithLessWasSetBack) {
 
 TEST_F(PeerMemoryTest, LonelyStartsDoNotMakeUpForWhatWasForgotten) {
   memory_.Met(kPeer, MakeInfo(3, 10));
-  memory_.Told(kPeer, 25);
+  memory_.OnPosition(kPeer, 25);
   const auto after = [](PastStarts starts) {
     return IncarnationInfo{starts.back().incarnation, starts.back().found, 0, std::move(starts)};
   };
@@ -80,8 +80,8 @@ TEST_F(PeerMemoryTest, ItIsRefusedForGoodAndAfterARestartToo) {
   memory_.Met(kPeer, MakeInfo(3, 10));
   memory_.Condemn(kPeer);
   EXPECT_EQ(Verdict(MakeInfo(8, 1'000)), PeerVerdict::kRolledBack);
-  const PeerMemory next(kept_);
-  EXPECT_EQ(Judge(next.of(kPeer), MakeInfo(8, 1'000)), PeerVerdict::kRolledBack);
+  const PeerMemory next(persisted_);
+  EXPECT_EQ(CheckIncarnation(next.of(kPeer), MakeInfo(8, 1'000)), PeerVerdict::kRolledBack);
 }
 
 TEST_F(PeerMemoryTest, WhatAnotherRemembersCountsAsIfItHadBeenTold) {
@@ -97,13 +97,13 @@ TEST_F(PeerMemoryTest, WhatAnotherRemembersCountsAsIfItHadBeenTold) {
 TEST_F(PeerMemoryTest, EachLifeIsKeptAtOnceAndPositionsNowAndThen) {
   memory_.Met(kPeer, MakeInfo(3, 10));
   memory_.Met(kPeer, MakeInfo(3, 10));
-  EXPECT_EQ(times_kept_, 1);
-  memory_.Told(kPeer, 25);
-  EXPECT_EQ(kept_.at(kPeer).position, 10u);
-  memory_.Keep();
-  memory_.Keep();
-  EXPECT_EQ(kept_.at(kPeer).position, 25u);
-  EXPECT_EQ(times_kept_, 2);
+  EXPECT_EQ(persist_count_, 1);
+  memory_.OnPosition(kPeer, 25);
+  EXPECT_EQ(persisted_.at(kPeer).position, 10u);
+  memory_.PersistIfChanged();
+  memory_.PersistIfChanged();
+  EXPECT_EQ(persisted_.at(kPeer).position, 25u);
+  EXPECT_EQ(persist_count_, 2);
 }
 
 }  // namespace

@@ -18,12 +18,12 @@ struct MemberWithUsers : TestMember {
              Put("k", 100), coord::AddUser{"root", "hash"}, coord::GrantRole{"root", "root"},
              coord::AddUser{"ann", "hash"}, coord::AddRole{"writer"}, coord::GrantRole{"ann", "writer"},
              coord::AuthEnable{}}) {
-      EXPECT_EQ(Ask(body), "ok");
+      EXPECT_EQ(ProposeAndWait(body), "ok");
     }
     group.proposals = 0;
   }
 
-  const coord::Credential ann = coord::ShownUser{"ann"};
+  const coord::Credential ann = coord::UserCredential{"ann"};
 };
 
 TEST(EarlyRefusalTest, UnauthorizedCommandsDoNotEnterTheLog) {
@@ -35,16 +35,16 @@ TEST(EarlyRefusalTest, UnauthorizedCommandsDoNotEnterTheLog) {
                                                     coord::AddGuard{"k", "k"},
                                                     coord::DeleteUser{"ann"}};
   for (const coord::CommandBody& command : commands) {
-    EXPECT_EQ(member.Ask(command, member.ann), coord::errors::PermissionDenied().message());
+    EXPECT_EQ(member.ProposeAndWait(command, member.ann), coord::errors::PermissionDenied().message());
   }
-  EXPECT_EQ(member.Ask(coord::LeaseRenewRequest{1}, coord::Identity()), coord::errors::UserNameEmpty().message());
+  EXPECT_EQ(member.ProposeAndWait(coord::LeaseRenewRequest{1}, coord::Identity()), coord::errors::UserNameEmpty().message());
   EXPECT_EQ(member.group.proposals, 0);
 }
 
 TEST(EarlyRefusalTest, AGrantThatIsAppliedBeforeTheReadBarrierPassesCounts) {
   MemberWithUsers member;
   member.Begin(coord::GrantPermission{"writer", {coord::Permission::Type::kWrite, "k", {}}});
-  EXPECT_EQ(member.Ask(TestMember::Put("k", 1), member.ann), "ok");
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), member.ann), "ok");
 }
 
 TEST(EarlyRefusalTest, UnauthorizedReadsAreNotWeighed) {
@@ -66,7 +66,7 @@ TEST(EarlyRefusalTest, ATooExpensiveTransactionDoesNotEnterTheLog) {
   MemberWithUsers member;
   coord::TxnRequest txn{{}, {TestMember::Put("k", 1 << 20)}, {}};
   txn.success.insert(txn.success.end(), 100, coord::RangeRequest{.key = "k", .end = {}});
-  EXPECT_EQ(member.Ask(txn), coord::errors::ReadsTooMuch().message());
+  EXPECT_EQ(member.ProposeAndWait(txn), coord::errors::ReadsTooMuch().message());
   EXPECT_EQ(member.group.proposals, 0);
 }
 

@@ -13,7 +13,7 @@ namespace {
 std::vector<coord::InitialMember> FirstMembers(const HostOptions& options) {
   std::vector<coord::InitialMember> first;
   if (!options.follows_table) return first;
-  for (const coord::MemberInfo& member : options.told) first.push_back({member.id, member.name, member.peer_urls});
+  for (const coord::MemberInfo& member : options.startup_members) first.push_back({member.id, member.name, member.peer_urls});
   return first;
 }
 

@@ -14,7 +14,7 @@ constexpr std::uint32_t kNewest = coord::kFeatureLevelMax;
 
 struct Upgraded {
   explicit Upgraded(std::uint32_t level = kNewest - 1, bool data = true) : member(level) {
-    if (data) member.Ask(TestMember::Put("k", 1));
+    if (data) member.ProposeAndWait(TestMember::Put("k", 1));
   }
   static HostOptions WithADay() {
     HostOptions options = OptionsOfThree();

@@ -71,7 +71,7 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
                            members::CatchUpState& catch_up_state, env::Executor& executor, const env::Clock& clock,
                            std::function<std::vector<std::string>()> problems, QuorumGuards& guards,
                            SnapshotDownloads& downloads)
-    : told_(options.told),
+    : startup_members_(options.startup_members),
       cluster_(options.cluster),
       self_(options.self),
       quota_bytes_(options.quota_bytes),
@@ -245,7 +245,7 @@ Waiting& GroupBackend::waiting() {
 }
 
 void GroupBackend::OnApplied() {
-  if (waiting_) waiting_->LookSoon();
+  if (waiting_) waiting_->SchedulePoll();
 }
 
 void GroupBackend::StopWaiting() {
@@ -310,7 +310,7 @@ std::vector<coord::MemberInfo> GroupBackend::KnownMembers() const {
   std::vector<coord::MemberInfo> table = machine_.members();
   if (catch_up_state_.once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty()) return table;
   std::vector<coord::MemberInfo> out;
-  for (coord::MemberInfo info : told_) {
+  for (coord::MemberInfo info : startup_members_) {
     for (const coord::MemberInfo& published : table) {
       if (published.id != info.id) continue;
       info.client_urls = published.client_urls;

@@ -88,7 +88,7 @@ class GroupBackend final : public coord::MachineBackend {
   bool OverQuota(std::uint64_t cost) const;
   void RaiseNoSpace(std::function<void()> done);
 
-  const std::vector<coord::MemberInfo> told_;  // at the start, by the data directory
+  const std::vector<coord::MemberInfo> startup_members_;  // at the start, by the data directory
   const ClusterId cluster_;
   const coord::PublishMember self_;
   std::int64_t quota_bytes_;  // 0 = none

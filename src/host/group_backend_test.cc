@@ -25,22 +25,22 @@ TEST(GroupBackendTest, TheAlarmIsRaisedWheneverTheQuotaIsMet) {
   TestMember member;
   const coord::Alarm alarm{kSelf, coord::AlarmType::kNoSpace};
   for (int round = 0; round < 3; ++round) {
-    EXPECT_EQ(member.Ask(TestMember::Put("a", 40'000)), "ok") << round;
-    EXPECT_EQ(member.Ask(TestMember::Put("b", 40'000)), "ok") << round;
+    EXPECT_EQ(member.ProposeAndWait(TestMember::Put("a", 40'000)), "ok") << round;
+    EXPECT_EQ(member.ProposeAndWait(TestMember::Put("b", 40'000)), "ok") << round;
     EXPECT_TRUE(member.machine->alarms().empty()) << round;
-    EXPECT_EQ(member.Ask(TestMember::Put("c", 40'000)), kNoSpace) << round;
+    EXPECT_EQ(member.ProposeAndWait(TestMember::Put("c", 40'000)), kNoSpace) << round;
     EXPECT_EQ(member.machine->alarms(), std::vector{alarm}) << round;
-    EXPECT_EQ(member.Ask(TestMember::Put("d", 1)), kNoSpace) << "while the alarm stands";
-    EXPECT_EQ(member.Ask(coord::DeleteRangeRequest{"a", "z", false}), "ok");
-    EXPECT_EQ(member.Ask(coord::CompactRequest{member.machine->revision()}), "ok");
-    EXPECT_EQ(member.Ask(coord::AlarmRequest{false, alarm}), "ok");
+    EXPECT_EQ(member.ProposeAndWait(TestMember::Put("d", 1)), kNoSpace) << "while the alarm stands";
+    EXPECT_EQ(member.ProposeAndWait(coord::DeleteRangeRequest{"a", "z", false}), "ok");
+    EXPECT_EQ(member.ProposeAndWait(coord::CompactRequest{member.machine->revision()}), "ok");
+    EXPECT_EQ(member.ProposeAndWait(coord::AlarmRequest{false, alarm}), "ok");
   }
 }
 
 // Leaves 80,000 bytes of compacted history, which the member removes as soon as its executor runs.
 void CompactWithoutRemoving(TestMember& member) {
-  for (const char* key : {"a", "b"}) EXPECT_EQ(member.Ask(TestMember::Put(key, 40'000)), "ok");
-  EXPECT_EQ(member.Ask(coord::DeleteRangeRequest{"a", "z", false}), "ok");
+  for (const char* key : {"a", "b"}) EXPECT_EQ(member.ProposeAndWait(TestMember::Put(key, 40'000)), "ok");
+  EXPECT_EQ(member.ProposeAndWait(coord::DeleteRangeRequest{"a", "z", false}), "ok");
   member.group.Execute(coord::EncodeCommand({{}, coord::CompactRequest{member.machine->revision()}}));
   ASSERT_NE(member.machine->stats().keyspace.compaction_backlog, 0u);
 }
@@ -48,9 +48,9 @@ void CompactWithoutRemoving(TestMember& member) {
 TEST(GroupBackendTest, PutBeforeCompactedHistoryIsRemovedIsRefusedWithoutAnAlarm) {
   TestMember member;
   CompactWithoutRemoving(member);
-  EXPECT_EQ(member.Ask(TestMember::Put("c", 40'000)), kNoSpace);
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("c", 40'000)), kNoSpace);
   EXPECT_TRUE(member.machine->alarms().empty());
-  EXPECT_EQ(member.Ask(TestMember::Put("c", 40'000)), "ok");
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("c", 40'000)), "ok");
 }
 
 // Only the alarm can refuse a znode write, because the write must keep its place in its session's order.
@@ -58,32 +58,32 @@ TEST(GroupBackendTest, ZnodeWriteBeforeCompactedHistoryIsRemovedRaisesTheAlarm) 
   TestMember member;
   CompactWithoutRemoving(member);
   const coord::ZnodeOp create{.type = coord::ZnodeOp::Type::kCreate, .path = "/big", .data = std::string(40'000, 'v')};
-  member.Ask(coord::WriteZnodes{{create}});
+  member.ProposeAndWait(coord::WriteZnodes{{create}});
   EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
 TEST(GroupBackendTest, RequestsThatPassTheQuotaTogetherAreAnsweredAndRaiseTheAlarm) {
   TestMember member;
-  std::vector<std::shared_ptr<std::string>> said;
-  for (const char* key : {"a", "b", "c"}) said.push_back(member.Begin(TestMember::Put(key, 40'000)));
+  std::vector<std::shared_ptr<std::string>> results;
+  for (const char* key : {"a", "b", "c"}) results.push_back(member.Begin(TestMember::Put(key, 40'000)));
   member.executor.RunFor(kSecond);
-  for (const auto& one : said) EXPECT_EQ(*one, "ok");
+  for (const auto& one : results) EXPECT_EQ(*one, "ok");
   EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
 TEST(GroupBackendTest, WithAuthOnWhoAsksIsToldAndTheServersOwnCommandsPass) {
   TestMember member;
-  EXPECT_EQ(member.Ask(coord::AddUser{"root", "hash", false}), "ok");
-  EXPECT_EQ(member.Ask(coord::GrantRole{"root", "root"}), "ok");
-  EXPECT_EQ(member.Ask(coord::AddUser{"ann", "hash", false}), "ok");
-  EXPECT_EQ(member.Ask(coord::AuthEnable{}), "ok");
+  EXPECT_EQ(member.ProposeAndWait(coord::AddUser{"root", "hash", false}), "ok");
+  EXPECT_EQ(member.ProposeAndWait(coord::GrantRole{"root", "root"}), "ok");
+  EXPECT_EQ(member.ProposeAndWait(coord::AddUser{"ann", "hash", false}), "ok");
+  EXPECT_EQ(member.ProposeAndWait(coord::AuthEnable{}), "ok");
   const std::uint64_t revision = member.machine->auth().revision();
-  EXPECT_EQ(member.Ask(TestMember::Put("k", 1), coord::Identity()), "etcdserver: user name is empty");
-  EXPECT_EQ(member.Ask(TestMember::Put("k", 1), coord::Identity{"ann", revision}), "etcdserver: permission denied");
-  EXPECT_EQ(member.Ask(TestMember::Put("k", 1), coord::Identity{"root", revision - 1}),
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), coord::Identity()), "etcdserver: user name is empty");
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), coord::Identity{"ann", revision}), "etcdserver: permission denied");
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 1), coord::Identity{"root", revision - 1}),
             "etcdserver: revision of auth store is old");
-  EXPECT_EQ(member.Ask(TestMember::Put("k", 90'000), coord::Identity{"root", revision}), "ok");
-  EXPECT_EQ(member.Ask(TestMember::Put("k", 90'000), coord::Identity{"root", revision}), kNoSpace);
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 90'000), coord::Identity{"root", revision}), "ok");
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k", 90'000), coord::Identity{"root", revision}), kNoSpace);
   EXPECT_EQ(member.machine->alarms().size(), 1u) << "the alarm is raised in nobody's name";
 }
 
@@ -91,7 +91,7 @@ TEST(GroupBackendTest, WhatFreesSpaceIsTakenOverTheQuota) {
   TestMember member;
   for (const char* key : {"a", "b", "c"}) member.Begin(TestMember::Put(key, 40'000));
   member.executor.RunFor(kSecond);
-  EXPECT_EQ(member.Ask(coord::DeleteRangeRequest{"a", "", false}), "ok");
+  EXPECT_EQ(member.ProposeAndWait(coord::DeleteRangeRequest{"a", "", false}), "ok");
 }
 
 TEST(GroupBackendTest, EveryFateHasItsWordsAndSaysWhetherItMayHaveHappened) {
@@ -147,7 +147,7 @@ TEST(GroupBackendTest, MembersChangeOnlyWhileTheQuorumStandsIt) {
     const char* what;
     std::set<ReplicaId> linked;
     coord::CommandBody change;
-    std::string said;
+    std::string expected;
   };
   const Case cases[] = {
       {"a voter comes", {ReplicaId(2), ReplicaId(3)}, coord::AddMember{other, url, false}, "ok"},
@@ -169,7 +169,7 @@ TEST(GroupBackendTest, MembersChangeOnlyWhileTheQuorumStandsIt) {
     TestMember member;
     member.AddLearner(learner);
     member.linked = one.linked;
-    EXPECT_EQ(member.Ask(one.change), one.said) << one.what;
+    EXPECT_EQ(member.ProposeAndWait(one.change), one.expected) << one.what;
   }
 }
 
@@ -178,31 +178,31 @@ TEST(GroupBackendTest, ALearnerIsPromotedOnceItHasCaughtUp) {
   TestMember member;
   member.AddLearner(learner);
   member.linked.insert(learner);
-  EXPECT_EQ(member.Ask(coord::PromoteMember{learner}), kNotInSync) << "the leader knows how far it is";
+  EXPECT_EQ(member.ProposeAndWait(coord::PromoteMember{learner}), kNotInSync) << "the leader knows how far it is";
   member.caught_up = {learner};
-  EXPECT_EQ(member.Ask(coord::PromoteMember{learner}), "ok");
+  EXPECT_EQ(member.ProposeAndWait(coord::PromoteMember{learner}), "ok");
 
   TestMember follower;
   follower.AddLearner(learner);
   follower.group.now.leadership.role = consensus::Role::kFollower;
   follower.caught_up = {learner};
-  EXPECT_EQ(follower.Ask(coord::PromoteMember{learner}), kNotInSync) << "elsewhere it has to be reached";
+  EXPECT_EQ(follower.ProposeAndWait(coord::PromoteMember{learner}), kNotInSync) << "elsewhere it has to be reached";
   follower.linked.insert(learner);
-  EXPECT_EQ(follower.Ask(coord::PromoteMember{learner}), "ok");
+  EXPECT_EQ(follower.ProposeAndWait(coord::PromoteMember{learner}), "ok");
 }
 
 TEST(GroupBackendTest, ARemovalIsAnsweredOnceTheVoteIsNeededNoMore) {
   TestMember member;
-  const auto said = member.Begin(coord::RemoveMember{ReplicaId(3)});
+  const auto result = member.Begin(coord::RemoveMember{ReplicaId(3)});
   member.executor.RunFor(kSecond);
-  EXPECT_EQ(*said, "not answered");
+  EXPECT_EQ(*result, "not answered");
   member.group.members.voters.pop_back();
   member.group.members.outgoing = {ReplicaId(1), ReplicaId(2), ReplicaId(3)};
   member.executor.RunFor(kSecond);
-  EXPECT_EQ(*said, "not answered") << "the old majority counts as long as the change is a joint one";
+  EXPECT_EQ(*result, "not answered") << "the old majority counts as long as the change is a joint one";
   member.group.members.outgoing.clear();
   member.executor.RunFor(kSecond / 10);
-  EXPECT_EQ(*said, "ok");
+  EXPECT_EQ(*result, "ok");
 
   TestMember slow;
   const auto slow_result = slow.Begin(coord::RemoveMember{ReplicaId(3)});
@@ -215,16 +215,16 @@ TEST(GroupBackendTest, ARemovalIsAnsweredOnceTheVoteIsNeededNoMore) {
 TEST(GroupBackendTest, ANewClusterIsGivenAMomentToRiseToWhatARequestNeeds) {
   const coord::AddMember add{ReplicaId(5), {"http://h5:2380"}, true};
   TestMember soon(coord::kFeatureLevelMin);
-  const auto said = soon.Begin(add);
+  const auto result = soon.Begin(add);
   soon.executor.RunFor(kSecond);
-  EXPECT_EQ(*said, "not answered");
+  EXPECT_EQ(*result, "not answered");
   soon.Raise(coord::kFeatureLevelMax);
   soon.executor.RunFor(kSecond / 10);
-  EXPECT_EQ(*said, "ok");
+  EXPECT_EQ(*result, "ok");
 
   TestMember never(coord::kFeatureLevelMin);
-  EXPECT_EQ(never.Ask(TestMember::Put("k", 1)), "ok");
-  EXPECT_EQ(never.Ask(add), "etcdserver: not capable");
+  EXPECT_EQ(never.ProposeAndWait(TestMember::Put("k", 1)), "ok");
+  EXPECT_EQ(never.ProposeAndWait(add), "etcdserver: not capable");
 }
 
 TEST(GroupBackendTest, BeforeThereIsATableTheMembersAreThoseOfTheFlags) {
@@ -240,10 +240,10 @@ TEST(GroupBackendTest, LeadershipMovesToVotersAlone) {
   TestMember member;
   member.AddLearner(ReplicaId(4));
   const auto move = [&](ReplicaId to) {
-    std::string said = "not answered";
-    member.backend.MoveLeader({}, to, [&](const Status& status) { said = status.ok() ? "ok" : status.message(); });
+    std::string result = "not answered";
+    member.backend.MoveLeader({}, to, [&](const Status& status) { result = status.ok() ? "ok" : status.message(); });
     member.executor.RunDue();
-    return said;
+    return result;
   };
   const std::string bad = "etcdserver: bad leader transferee";
   EXPECT_EQ(move(ReplicaId(4)), bad);

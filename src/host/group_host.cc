@@ -111,7 +111,7 @@ class GroupHostImpl final : public GroupHost {
 
   void Tick() {
     if (!backend_->asleep()) {
-      catch_up_state_->Look();
+      catch_up_state_->Poll();
       hooks_.periodic_tasks();
     }
     auto_compaction_->Tick(node_.clock.MonotonicNs(), machine_->revision(), machine_->compact_revision(),

@@ -28,8 +28,8 @@ class Listener final : public coord::WatchSink {
   std::vector<std::string> keys;
 };
 
-struct Kept {
-  explicit Kept(TestMember& member, const HostOptions& options = OptionsOfThree())
+struct HousekeepingFixture {
+  explicit HousekeepingFixture(TestMember& member, const HostOptions& options = OptionsOfThree())
       : housekeeping(options, member.backend, member.catch_up_state, member.executor, member.clock, [this] { ++periodic_task_runs; }) {}
   int periodic_task_runs = 0;
   Housekeeping housekeeping;
@@ -41,9 +41,9 @@ std::vector<std::string> UrlsOf(TestMember& member, std::size_t which) {
 
 TEST(HousekeepingTest, LeasesEndAlsoAfterALeaderWhoCouldDecideNothing) {
   TestMember member;
-  const Kept kept(member);
+  const HousekeepingFixture fixture(member);
   for (const std::int64_t id : {1, 2, 3}) {
-    EXPECT_EQ(member.Ask(coord::LeaseGrantRequest{id, 10}), "ok");
+    EXPECT_EQ(member.ProposeAndWait(coord::LeaseGrantRequest{id, 10}), "ok");
     member.Pass(5 * kSecond);
     EXPECT_EQ(member.machine->Leases(), std::vector{id});
     member.group.fate = replica::Fate::kTimedOut;
@@ -53,7 +53,7 @@ TEST(HousekeepingTest, LeasesEndAlsoAfterALeaderWhoCouldDecideNothing) {
     member.Pass(2 * kSecond);
     EXPECT_TRUE(member.machine->Leases().empty()) << id;
   }
-  EXPECT_GT(kept.periodic_task_runs, 100);
+  EXPECT_GT(fixture.periodic_task_runs, 100);
 }
 
 // Lets time pass as in one long step of the event loop: the next tick is late.
@@ -64,8 +64,8 @@ void Stall(TestMember& member, std::uint64_t ns) {
 
 TEST(HousekeepingTest, RenewalThatWaitedForAStalledLeaderSavesItsLease) {
   TestMember member;
-  const Kept kept(member);
-  for (const std::int64_t id : {1, 2}) EXPECT_EQ(member.Ask(coord::LeaseGrantRequest{id, 4}), "ok");
+  const HousekeepingFixture fixture(member);
+  for (const std::int64_t id : {1, 2}) EXPECT_EQ(member.ProposeAndWait(coord::LeaseGrantRequest{id, 4}), "ok");
   member.Pass(kSecond);
   Stall(member, 4 * kSecond);
   member.Pass(2 * kSecond);
@@ -76,15 +76,15 @@ TEST(HousekeepingTest, RenewalThatWaitedForAStalledLeaderSavesItsLease) {
 
 TEST(HousekeepingTest, LeasesExpireOnALeaderThatStallsAgainAndAgain) {
   TestMember member;
-  const Kept kept(member);
-  EXPECT_EQ(member.Ask(coord::LeaseGrantRequest{1, 4}), "ok");
+  const HousekeepingFixture fixture(member);
+  EXPECT_EQ(member.ProposeAndWait(coord::LeaseGrantRequest{1, 4}), "ok");
   for (int stalls = 0; stalls < 20; ++stalls) Stall(member, 2 * kSecond);
   EXPECT_TRUE(member.machine->Leases().empty());
 }
 
 TEST(HousekeepingTest, TheClusterLearnsWhereThisMemberIsReachedAndLearnsItAnew) {
   TestMember member;
-  const Kept kept(member);
+  const HousekeepingFixture fixture(member);
   const std::vector<std::string> own = {"http://a:2379"};
   member.group.fate = replica::Fate::kLeaderLost;
   member.Pass(kSecond);
@@ -108,7 +108,7 @@ TEST(HousekeepingTest, TheClusterLearnsWhereThisMemberIsReachedAndLearnsItAnew) 
 TEST(HousekeepingTest, WhatNobodyAnswersIsAskedOnce) {
   TestMember member;
   member.group.silent = true;
-  const Kept kept(member);
+  const HousekeepingFixture fixture(member);
   member.Pass(5 * kSecond);
   EXPECT_EQ(member.group.proposals, 1);
 }
@@ -116,7 +116,7 @@ TEST(HousekeepingTest, WhatNobodyAnswersIsAskedOnce) {
 TEST(HousekeepingTest, WhereAMemberIsReachedByTheOthersIsForTheTableToSay) {
   for (const std::uint32_t level : {coord::kMembersLevel, coord::kFeatureLevelMax}) {
     TestMember member(level);
-    const Kept kept(member);
+    const HousekeepingFixture fixture(member);
     member.Pass(kSecond);
     member.group.Execute(coord::EncodeCommand({{}, coord::UpdateMember{kSelf, {"http://elsewhere:2380"}}}, level));
     const LogIndex settled = member.machine->applied();
@@ -130,7 +130,7 @@ TEST(HousekeepingTest, ANewcomerIsSilentUntilItsTableHasIt) {
   TestMember member;
   HostOptions options = OptionsOfThree();
   options.self = {ReplicaId(4), "n4", {"http://h4:2380"}, {}};
-  const Kept kept(member, options);
+  const HousekeepingFixture fixture(member, options);
   member.Pass(kSecond);
   EXPECT_EQ(member.machine->members().size(), 3u);
   member.group.Execute(coord::EncodeCommand({{}, coord::AddMember{options.self.id, {"http://h4:2380"}, true}}));
@@ -140,15 +140,15 @@ TEST(HousekeepingTest, ANewcomerIsSilentUntilItsTableHasIt) {
 
 TEST(HousekeepingTest, EventsArriveWithoutAnotherWrite) {
   TestMember member;
-  Kept kept(member);
+  HousekeepingFixture fixture(member);
   Listener listener;
   member.machine->watches().Add({.key = "k", .end = "l"}, &listener);
-  EXPECT_EQ(member.Ask(TestMember::Put("k1", 1)), "ok");
-  kept.housekeeping.OnApplied();
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k1", 1)), "ok");
+  fixture.housekeeping.OnApplied();
   EXPECT_EQ(listener.keys, std::vector<std::string>{"k1"});
   listener.open = false;
-  EXPECT_EQ(member.Ask(TestMember::Put("k2", 1)), "ok");
-  kept.housekeeping.OnApplied();
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("k2", 1)), "ok");
+  fixture.housekeeping.OnApplied();
   EXPECT_EQ(listener.keys.size(), 1u);
   listener.open = true;
   member.Pass(kSecond);

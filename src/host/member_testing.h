@@ -85,7 +85,7 @@ inline HostOptions OptionsOfThree() {
   options.self = {kSelf, "n1", {"http://h1:2380"}, {"http://a:2379"}};
   options.quota_bytes = kQuota;
   for (const std::uint64_t id : {1, 2, 3}) {
-    options.told.push_back(
+    options.startup_members.push_back(
         {ReplicaId(id), "n" + std::to_string(id), {"http://h" + std::to_string(id) + ":2380"}, {}, false});
     options.group.core.initial.voters.emplace_back(id);
   }
@@ -95,7 +95,7 @@ inline HostOptions OptionsOfThree() {
 struct TestMember {
   explicit TestMember(std::uint32_t level = coord::kFeatureLevelMax) {
     if (level > coord::kFeatureLevelMin) Raise(level);
-    catch_up_state.Look();
+    catch_up_state.Poll();
     executor.RunDue();
   }
   void Raise(std::uint32_t level) {
@@ -107,19 +107,19 @@ struct TestMember {
   }
   // Its end is where the answer comes; "not answered" until then.
   std::shared_ptr<std::string> Begin(coord::CommandBody body, coord::Credential who = coord::ServerIdentity()) {
-    auto said = std::make_shared<std::string>("not answered");
+    auto result = std::make_shared<std::string>("not answered");
     coord::RequestContext context;
     context.who = std::move(who);
-    backend.Propose(context, {{}, std::move(body)}, [said](const Result<coord::CommandOutcome>& outcome) {
+    backend.Propose(context, {{}, std::move(body)}, [result](const Result<coord::CommandOutcome>& outcome) {
       const Status status = outcome.ok() ? outcome->status : outcome.status();
-      *said = status.ok() ? "ok" : status.message();
+      *result = status.ok() ? "ok" : status.message();
     });
-    return said;
+    return result;
   }
-  std::string Ask(coord::CommandBody body, coord::Credential who = coord::ServerIdentity()) {
-    const auto said = Begin(std::move(body), std::move(who));
+  std::string ProposeAndWait(coord::CommandBody body, coord::Credential who = coord::ServerIdentity()) {
+    const auto result = Begin(std::move(body), std::move(who));
     executor.RunFor(10 * kSecond);
-    return *said;
+    return *result;
   }
   static coord::PutRequest Put(std::string key, std::size_t bytes) {
     coord::PutRequest put;

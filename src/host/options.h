@@ -34,7 +34,7 @@ struct HostOptions {
   // `on_applied` and `on_wake` are the host's, and it adds its reasons to `hold` and `may_sleep`.
   replica::GroupOptions group;
   coord::PublishMember self;  // what the cluster is to know of this member
-  members::MemberList told;   // who the members are, this one too, as the data directory has it
+  members::MemberList startup_members;   // who the members are, this one too, as the data directory has it
   // The group's members follow the member table. Without, somebody else changes them (Group::ChangeMembers).
   bool follows_table = true;
   std::int64_t quota_bytes = 0;                               // of the keyspace; 0 = no limit

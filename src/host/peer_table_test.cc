@@ -34,25 +34,25 @@ TEST(PeerTableTest, LinksAndFileFollowTheTableAndWhoLeavesKeepsItsOwnLastWord) {
                               written = ids(members);
                               return Status::Ok();
                             }});
-  const auto follow = [&] {
+  const auto sync_table = [&] {
     table.OnApplied();
     member.executor.RunDue();
   };
   const auto remove = [&](ReplicaId id) {
     member.group.Execute(coord::EncodeCommand({{}, coord::RemoveMember{id}}));
-    follow();
+    sync_table();
   };
-  follow();
+  sync_table();
   EXPECT_THAT(dialled, ElementsAre(kSelf, two, three));
   EXPECT_THAT(written, ElementsAre(kSelf, two, three));
   EXPECT_THAT(removed, IsEmpty());
 
   member.group.now.leadership.leader.reset();
   member.AddLearner(four);
-  follow();
+  sync_table();
   EXPECT_THAT(dialled, ElementsAre(kSelf, two, three)) << "who leads may know more than this member";
   member.group.now.leadership.leader = kSelf;
-  follow();
+  sync_table();
   EXPECT_THAT(dialled, ElementsAre(kSelf, two, three, four));
   EXPECT_THAT(written, ElementsAre(kSelf, two, three, four));
 
@@ -61,7 +61,7 @@ TEST(PeerTableTest, LinksAndFileFollowTheTableAndWhoLeavesKeepsItsOwnLastWord) {
   EXPECT_EQ(written, dialled) << "also if this member starts anew";
   EXPECT_THAT(removed, ElementsAre(three));
   member.group.members.voters = {kSelf, two};
-  follow();
+  sync_table();
   EXPECT_THAT(dialled, ElementsAre(kSelf, two, four));
 
   remove(kSelf);

@@ -8,7 +8,7 @@
 namespace quorate::host {
 namespace {
 
-constexpr std::uint64_t kWaitingLookNs = 20'000'000;
+constexpr std::uint64_t kBlockedPollIntervalNs = 20'000'000;
 constexpr std::uint64_t kClaimRetryNs = 250'000'000;  // only a command finds that a claim has lapsed
 
 }  // namespace
@@ -24,21 +24,21 @@ void Waiting::Add(std::uint64_t limit_ns, Request request) {
   request.since_ns = clock_.MonotonicNs();
   bytes_ += request.bytes;
   by_limit_.emplace(limit_ns, std::move(request));
-  LookSoon();
+  SchedulePoll();
 }
 
-void Waiting::LookSoon() {
+void Waiting::SchedulePoll() {
   if (by_limit_.empty() || std::exchange(posted_, true)) return;
   executor_.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired()) return;
     posted_ = false;
-    Look();
+    Poll();
   });
 }
 
 void Waiting::Close() {
   closed_ = true;
-  LookSoon();
+  SchedulePoll();
 }
 
 bool Waiting::MayGo(Request& request) const {
@@ -47,7 +47,7 @@ bool Waiting::MayGo(Request& request) const {
   return left.empty() || (!left.back().node && clock_.MonotonicNs() >= request.since_ns + kClaimRetryNs);
 }
 
-void Waiting::Look() {
+void Waiting::Poll() {
   const std::uint64_t now = clock_.MonotonicNs();
   std::vector<Request> leaving;
   for (auto it = by_limit_.begin(); it != by_limit_.end();) {
@@ -66,10 +66,10 @@ void Waiting::Look() {
   }
   for (const Request& request : leaving) request.go(request.why);
   if (by_limit_.empty() || std::exchange(timed_, true)) return;
-  executor_.After(kWaitingLookNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
+  executor_.After(kBlockedPollIntervalNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired()) return;
     timed_ = false;
-    Look();
+    Poll();
   });
 }
 

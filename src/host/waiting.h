@@ -38,12 +38,12 @@ class Waiting {
   // For a request that begins to wait now: so early that its client still hears why.
   std::uint64_t LimitFor(std::uint64_t deadline_ns) const;
   void Add(std::uint64_t limit_ns, Request request);  // a refusal may come from inside
-  void LookSoon();
+  void SchedulePoll();
   void Close();  // nobody waits any more
 
  private:
   bool MayGo(Request& request) const;
-  void Look();
+  void Poll();
 
   const coord::Machine& machine_;
   env::Executor& executor_;

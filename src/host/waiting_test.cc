@@ -13,23 +13,23 @@ class WaitingTest : public ::testing::Test, protected TestMember {
 
   WaitingTest() {
     const coord::across::AttemptSpec terms{.attempt = kAttempt, .groups = {GroupId(1), GroupId(2)}, .id = "1-abc"};
-    EXPECT_EQ(Ask(coord::PreparePart{Encode(terms),
+    EXPECT_EQ(ProposeAndWait(coord::PreparePart{Encode(terms),
                                      std::make_shared<coord::TxnRequest>(coord::TxnRequest{{}, {Put("k", 3)}, {}})}),
               "ok");
   }
   void Commit() {
     const std::vector<coord::across::Step> steps{
         {kAttempt, {coord::across::Move::Verb::kFinish, coord::across::Stage::kFirst}}};
-    Begin(coord::SettleParts{Encode(steps)});
+    Begin(coord::ApplyPartActions{Encode(steps)});
     Pass(kSecond);
   }
   std::shared_ptr<std::string> Get(std::uint64_t deadline_ns = 0) {
-    auto said = std::make_shared<std::string>("not answered");
-    backend.Read({deadline_ns, {}}, coord::RangeQuery{{"k", ""}, {}}, [said](const Result<coord::Answer>& read) {
-      *said = read.ok() ? std::get<coord::RangeAnswer>(read->body).range.kvs.at(0).value.ToString()
+    auto result = std::make_shared<std::string>("not answered");
+    backend.Read({deadline_ns, {}}, coord::RangeQuery{{"k", ""}, {}}, [result](const Result<coord::Answer>& read) {
+      *result = read.ok() ? std::get<coord::RangeAnswer>(read->body).range.kvs.at(0).value.ToString()
                         : read.status().message();
     });
-    return said;
+    return result;
   }
 };
 
@@ -38,7 +38,7 @@ TEST_F(WaitingTest, ReadsAndWritesGoOnInTheirOrderWhenTheTransactionHasEnded) {
   const auto first = Begin(Put("k", 1));
   const auto second = Begin(Put("k", 2));
   Pass(2 * kSecond);
-  for (const auto& said : {read, first, second}) EXPECT_EQ(*said, "not answered");
+  for (const auto& result : {read, first, second}) EXPECT_EQ(*result, "not answered");
   EXPECT_EQ(group.proposals, 3) << "nobody polls";
   Commit();
   EXPECT_EQ(*read + *first + *second + *Get(), "vvvokokvv");

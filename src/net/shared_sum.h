@@ -18,16 +18,16 @@ class SharedSum {
   void Join(const SharedSum& other) { sum_ = other.sum_; }  // before either is used
   // The sum, now that this reactor has `own`.
   std::uint64_t With(std::uint64_t own) {
-    if (own >= told_ + kStep || own + kStep <= told_) {
-      *sum_ += own - told_;  // modulo 2^64: it may be less
-      told_ = own;
+    if (own >= published_ + kStep || own + kStep <= published_) {
+      *sum_ += own - published_;  // modulo 2^64: it may be less
+      published_ = own;
     }
-    return *sum_ - told_ + own;
+    return *sum_ - published_ + own;
   }
 
  private:
   std::shared_ptr<std::atomic<std::uint64_t>> sum_ = std::make_shared<std::atomic<std::uint64_t>>(0);
-  std::uint64_t told_ = 0;
+  std::uint64_t published_ = 0;
 };
 
 }  // namespace quorate::net

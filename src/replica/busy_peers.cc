@@ -24,7 +24,7 @@ bool BusyPeers::TakeNotices(ReplicaId peer) {
 
 bool BusyPeers::WaitsForLeader(ReplicaId leader) {
   constexpr std::uint64_t kSilenceMaxNs = 10'000'000'000;
-  const std::uint64_t silent_ticks = now_ticks_ - peers_[leader].heard_tick;
+  const std::uint64_t silent_ticks = now_ticks_ - peers_[leader].message_tick;
   return TakeNotices(leader) && !leader_resigned_ && silent_ticks > options_.core.heartbeat_ticks &&
          silent_ticks * options_.tick_ns < kSilenceMaxNs;
 }
@@ -36,7 +36,7 @@ bool BusyPeers::WaitsForVoters(const consensus::Membership& members) {
   }
   const auto is_alive = [this](ReplicaId voter) {
     const Peer& known = peers_[voter];
-    const std::uint64_t silent_ticks = now_ticks_ - std::max(known.heard_tick, known.notice_tick);
+    const std::uint64_t silent_ticks = now_ticks_ - std::max(known.message_tick, known.notice_tick);
     return voter == options_.core.self || silent_ticks <= options_.core.election_ticks ? 1 : 0;
   };
   return any_is_busy && consensus::Agreed<int>(members, is_alive) != 0;

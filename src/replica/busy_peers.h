@@ -21,7 +21,7 @@ class BusyPeers {
  public:
   explicit BusyPeers(const GroupOptions& options) : options_(options) {}
 
-  void OnMessage(ReplicaId peer) { peers_[peer].heard_tick = now_ticks_; }
+  void OnMessage(ReplicaId peer) { peers_[peer].message_tick = now_ticks_; }
   void OnLeaderResigned() { leader_resigned_ = true; }
   void OnNewLeadership() { leader_resigned_ = false; }
   // Returns whether the core's timers are to be restarted before it gets these ticks.
@@ -29,7 +29,7 @@ class BusyPeers {
 
  private:
   struct Peer {
-    std::uint64_t heard_tick = 0;
+    std::uint64_t message_tick = 0;
     std::uint64_t notice_tick = 0;
     std::uint64_t notices = 0;
   };

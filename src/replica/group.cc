@@ -257,7 +257,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (IsQueueFull() && message.payload.size() > kSmallMessageBytes && !driver_.core().traits().needs_fifo_links) {
       return;
     }
-    sleep_.OnHeard(peer);
+    sleep_.OnMessage(peer);
     busy_peers_.OnMessage(peer);
     if (peer == leadership_.leader) dispatch_.leader_silent_ticks = 0;
     driver_.Step(consensus::Receive{peer, link, std::move(message.payload)});
@@ -382,7 +382,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
   void OnReady(bool may_quiesce) override { sleep_.OnReady(may_quiesce); }
 
-  void BeforeEvents() override { Tick(ticker_.TakePassed()); }
+  void BeforeEvents() override { Tick(ticker_.TakeElapsed()); }
   void BeforePump() override {
     Dispatch();
     if (const std::optional<ReadId> round = reads_.BeginRound(env_.clock.MonotonicNs())) {

@@ -41,7 +41,7 @@ class Quiescer {
     RouseLeader();
   }
   // A leader that speaks is awake. Roused all the same, over a long way it would hear that when it sleeps again.
-  void OnHeard(ReplicaId from) {
+  void OnMessage(ReplicaId from) {
     if (quiesced_ && group_.leadership().leader == from) Rise();
   }
 

@@ -14,7 +14,7 @@ void Ticker::Stop() {
   if (timer_ != 0) executor_.Cancel(std::exchange(timer_, 0));
 }
 
-std::uint64_t Ticker::TakePassed() {
+std::uint64_t Ticker::TakeElapsed() {
   if (timer_ == 0 || given_ + 1 == due_) return 0;
   const std::uint64_t before = given_;
   given_ = std::clamp(NowNs() / grid_.tick_ns, given_, due_ - 1);

@@ -36,7 +36,7 @@ class Ticker {
   void Start();  // counts from now
   void Stop();
   // The ticks that have passed, but for the one at which it rings.
-  std::uint64_t TakePassed();
+  std::uint64_t TakeElapsed();
   // At the latest so many ticks after the last that was handed out. After Start and after each ring it waits for this.
   void RingWithin(std::uint64_t ticks);
 

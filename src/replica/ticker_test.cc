@@ -48,8 +48,8 @@ TEST_F(TickerTest, AnEventTakesWhatHasPassedAndMayShortenTheRest) {
   ticker_.Start();
   ticker_.RingWithin(10);
   loop_.RunFor(3 * kTickNs + kTickNs / 2);
-  EXPECT_EQ(ticker_.TakePassed(), 3u);
-  EXPECT_EQ(ticker_.TakePassed(), 0u);
+  EXPECT_EQ(ticker_.TakeElapsed(), 3u);
+  EXPECT_EQ(ticker_.TakeElapsed(), 0u);
   ticker_.RingWithin(2);
   ticker_.RingWithin(5);
   loop_.RunFor(100 * kTickNs);
@@ -60,7 +60,7 @@ TEST_F(TickerTest, OfAHoldUpOneRestCounts) {
   ticker_.Start();
   ticker_.RingWithin(10);
   clock_.stall_ns = 500 * kTickNs;
-  EXPECT_EQ(ticker_.TakePassed(), 9u);
+  EXPECT_EQ(ticker_.TakeElapsed(), 9u);
   loop_.RunFor(10 * kTickNs);
   ticker_.RingWithin(3);
   loop_.RunFor(100 * kTickNs);
@@ -73,7 +73,7 @@ TEST_F(TickerTest, NothingCountsWhileItIsStopped) {
   ticker_.Stop();
   ticker_.RingWithin(1);
   loop_.RunFor(25 * kTickNs);
-  EXPECT_EQ(ticker_.TakePassed(), 0u);
+  EXPECT_EQ(ticker_.TakeElapsed(), 0u);
   ticker_.Start();
   ticker_.RingWithin(100);
   loop_.RunFor(100 * kTickNs);

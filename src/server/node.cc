@@ -80,14 +80,14 @@ class Node {
     disk_ = *std::move(disk);
     if (parts_.wrap_disk) disk_ = parts_.wrap_disk(std::move(disk_), executor_);
     Result<DataDirectory> directory = DataDirectory::Open(*disk_, random_, &config_, [this](ServeConfig* config) {
-      early_port_->Say("asks the cluster to be let in");
-      manager_.Say("asks the cluster to be let in");
+      early_port_->SetStatus("asks the cluster to be let in");
+      manager_.NotifyStatus("asks the cluster to be let in");
       return AskToJoin(config);
     });
     if (!directory.ok()) return directory.status();
     directory_ = *std::move(directory);
-    manager_.Say("reading the log");
-    early_port_->Say("reading the log");
+    manager_.NotifyStatus("reading the log");
+    early_port_->SetStatus("reading the log");
     RETURN_IF_ERROR(OpenLog());
     RETURN_IF_ERROR(directory_->LogOpened(log_->fresh()));
     RETURN_IF_ERROR(OpenTransport());
@@ -107,7 +107,7 @@ class Node {
       if (!std::exchange(restarts_, false)) Stop();
     });
     serving_.Announce();
-    leader_report_->Look(clock_.MonotonicNs());
+    leader_report_->Poll(clock_.MonotonicNs());
     manager_.Ready();
     manager_.Watch(executor_);
     serving_.reactors().MonitorStalls(config_.heartbeat_ns,
@@ -208,7 +208,7 @@ class Node {
     options.on_join = [this](std::string_view request) {
       const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
       if (joiner) serving_.NoteJoiner(joiner->peer);
-      return reception_->Answer(request);
+      return reception_->HandleRequest(request);
     };
     Result<std::unique_ptr<env::TcpTransport>> transport =
         env::TcpTransport::Open(executor_, random_, std::move(options));
@@ -324,8 +324,8 @@ class Node {
       const std::string share = "opening the keyspace: " + std::to_string(of == 0 ? 0 : records * 100 / of) + " %";
       LogInfo(share + ", " + std::to_string(records) + " of " + std::to_string(of) + " records");
       executor_.Post([this, share] {  // this runs in the engine's pool
-        serving_.Say(share);
-        manager_.Say(share);
+        serving_.SetStartupStatus(share);
+        manager_.NotifyStatus(share);
       });
     };
     if (parts_.adjust_machine) parts_.adjust_machine(&options);
@@ -365,7 +365,7 @@ class Node {
     options.cluster = config_.cluster;
     options.group = GroupOptions();
     options.self = {config_.self, config_.name, {PeerUrl(config_, config_.advertise_peer)}, config_.advertise_etcd};
-    options.told = InfosOf(config_);
+    options.startup_members = InfosOf(config_);
     options.quota_bytes = config_.quota_bytes;
     options.feature_level_max = config_.feature_level_max;
     options.feature_level_delay_ns = kWayBackNs;
@@ -448,8 +448,8 @@ class Node {
 
   void DoChores() {
     const std::uint64_t now = clock_.MonotonicNs();
-    leader_report_->Look(now);
-    serving_.Look(now);
+    leader_report_->Poll(now);
+    serving_.Poll(now);
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
     set_back_->Tick(now);
     relocation_->Tick();
@@ -459,7 +459,7 @@ class Node {
     spaces_->ledgers().Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
-      memory_->Keep();
+      memory_->PersistIfChanged();
     }
     transport_->AdmitUnknown(!host_->catch_up_state().now());
   }

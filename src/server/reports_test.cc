@@ -128,15 +128,15 @@ TEST_F(ReportsTest, WhatWaitsForAMomentOnEveryBusyMemberIsNotCalledBehind) {
   config.self = kSelf;
   LeaderReport report(config, member.group, member.backend, *transport, manager);
   std::uint64_t now_ns = 0;
-  const auto said = [&](std::uint64_t waiting) {
+  const auto log_with_backlog = [&](std::uint64_t waiting) {
     member.group.now.apply_queue_entries = waiting;
-    for (const std::uint64_t end = now_ns + 10 * kSecond; now_ns < end; now_ns += kSecond) report.Look(now_ns);
+    for (const std::uint64_t end = now_ns + 10 * kSecond; now_ns < end; now_ns += kSecond) report.Poll(now_ns);
     std::ifstream file(path);
     return std::string(std::istreambuf_iterator<char>(file), {});
   };
-  EXPECT_THAT(said(1'000), Not(HasSubstr("behind")));
-  EXPECT_THAT(said(1'000'000), HasSubstr("this member is behind since 5 s: 1000000 decided entries wait"));
-  EXPECT_THAT(said(0), HasSubstr("this member has caught up"));
+  EXPECT_THAT(log_with_backlog(1'000), Not(HasSubstr("behind")));
+  EXPECT_THAT(log_with_backlog(1'000'000), HasSubstr("this member is behind since 5 s: 1000000 decided entries wait"));
+  EXPECT_THAT(log_with_backlog(0), HasSubstr("this member has caught up"));
   EXPECT_TRUE(SetUpLog({}).ok());
   std::remove(path.c_str());
 }

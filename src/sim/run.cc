@@ -78,8 +78,8 @@ class Simulation {
     transactions_.Start();
     churn_.Start();
     nemesis_.Start();
-    const bool calm = cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && tenants_.Settle() &&
-                      transactions_.Settle() && Settle() && Rest();
+    const bool calm = cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && tenants_.AwaitConvergence() &&
+                      transactions_.StopAndCheck() && Settle() && Rest();
     if (calm) Judge();
     if (recorder_ != nullptr) EndTrace(cluster_.monitor().violations());
     return MakeReport();
@@ -279,7 +279,7 @@ class Simulation {
   }
 
   void Judge() {
-    tenants_.Judge();
+    tenants_.CheckAtEnd();
     Monitor& monitor = cluster_.monitor();
     History history = workload_.history();
     if (options_.canary) Falsify(history);
@@ -295,8 +295,8 @@ class Simulation {
       monitor.Report(CheckDurability(history, member->id(), machine));
     }
     collections_.Judge();
-    zookeeper_.Judge();
-    consul_.Judge();
+    zookeeper_.CheckAtEnd();
+    consul_.CheckAtEnd();
     monitor.CheckLeasesEnded();
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));

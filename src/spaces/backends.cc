@@ -45,7 +45,7 @@ class Backends::Parts final : public remote::FairMux::Receiver, public ReplicaSe
 
   remote::SpaceBackend& Open(GroupId group) {
     const auto [space, fresh] = spaces.try_emplace(group, context, group);
-    if (fresh) space->second.route().Look();
+    if (fresh) space->second.route().Refresh();
     TickLater();
     return space->second;
   }
@@ -77,18 +77,18 @@ class Backends::Parts final : public remote::FairMux::Receiver, public ReplicaSe
   }
 
   void OnMessage(ReplicaId node, GroupId group, const Bytes& message) override {
-    using remote::Say;
-    Say say = Say::kEnter;
+    using remote::MessageType;
+    MessageType type = MessageType::kEnter;
     std::uint64_t id = remote::kNoId;
-    if (!remote::Wire(message).Get(&say, &id)) return;
-    if (say == Say::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
+    if (!remote::Wire(message).Get(&type, &id)) return;
+    if (type == MessageType::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
       for (auto& [any, space] : spaces) space.OnMessage(space.route().node(), message);
     } else if (spaces.contains(group) || context.replicas.Find(group) != nullptr) {
       Open(group).channel().Deliver(node, message);
-    } else if (say == Say::kView) {
-      context.mux.Send(node, group, remote::Encode(Say::kLeave, remote::kNoId));
-    } else if (say == Say::kEnter || (say >= Say::kPropose && say < Say::kView)) {
-      context.mux.Send(node, group, remote::Encode(Say::kNotHere, id));
+    } else if (type == MessageType::kView) {
+      context.mux.Send(node, group, remote::Encode(MessageType::kLeave, remote::kNoId));
+    } else if (type == MessageType::kEnter || (type >= MessageType::kPropose && type < MessageType::kView)) {
+      context.mux.Send(node, group, remote::Encode(MessageType::kNotHere, id));
     }
   }
   void OnLost(ReplicaId node) override {
@@ -111,7 +111,7 @@ class Backends::Parts final : public remote::FairMux::Receiver, public ReplicaSe
     remote::SpaceBackend* space = Find(replica.spec().group);
     if (space == nullptr || space->server().replica() == &replica) return;  // another observer has asked for it just now
     space->server().SetReplica(&replica);
-    space->route().Look();
+    space->route().Refresh();
   }
   void OnApplied(Replica& replica) override {
     if (remote::SpaceBackend* space = Find(replica.spec().group)) space->OnApplied();
@@ -133,7 +133,7 @@ Backends::~Backends() = default;
 void Backends::Resolve(const std::string& name, std::function<void(Result<GroupId>)> done) {
   if (name == coord::kDefaultSpace) return done(coord::kSystemGroup);
   SpaceContext& space_context = parts_->context.space_context;
-  const auto look = [&space_context, name]() -> Result<GroupId> {
+  const auto lookup = [&space_context, name]() -> Result<GroupId> {
     const coord::Space* row = space_context.table().Named(name);
     if (row == nullptr) return coord::errors::NoSuchSpace(name);
     if (row->phase > coord::Space::Phase::kServing) return coord::errors::SpaceDeleted();
@@ -145,14 +145,14 @@ void Backends::Resolve(const std::string& name, std::function<void(Result<GroupI
     return group.ok() && (replica == nullptr || replica->withdrawal() != Replica::Withdrawal::kDeleted);
   };
   coord::RequestContext context;
-  if (const Result<GroupId> known = look(); usable(known)) {
+  if (const Result<GroupId> known = lookup(); usable(known)) {
     context.deadline_ns = parts_->started_ns + kCurrentTableWaitNs;
     if (space_context.IsTableReplayed() || space_context.now_ns() >= context.deadline_ns) return done(known);
   }
-  space_context.first_group.backend().ReadBarrier(context, [look, usable, done = std::move(done),
+  space_context.first_group.backend().ReadBarrier(context, [lookup, usable, done = std::move(done),
                                                    alive = std::weak_ptr(parts_->context.alive)](const Status& passed) {
     if (alive.expired()) return;
-    const Result<GroupId> group = look();
+    const Result<GroupId> group = lookup();
     done(passed.ok() || usable(group) ? group : coord::errors::NoLeader());
   });
 }
@@ -161,7 +161,7 @@ std::shared_ptr<coord::Backend> Backends::Find(GroupId group) {
   if (group == coord::kSystemGroup) return {std::shared_ptr<void>(), &parts_->context.space_context.first_group.backend()};
   remote::SpaceBackend& space = parts_->Open(group);
   if (!space.strand().movable()) return space.NewReference();
-  return std::make_shared<remote::KeptBackend>(space.strand(), space.NewReference());
+  return std::make_shared<remote::PinningBackend>(space.strand(), space.NewReference());
 }
 
 Backends::Handle Backends::Reach(GroupId group) {
@@ -195,7 +195,7 @@ Accounts Backends::accounts() const {
   const remote::ForwardingContext& context = parts_->context;
   std::uint64_t at_desks = 0;
   for (auto& [group, space] : parts_->spaces) at_desks += space.strand().offloaded() ? 0 : space.server().held_count();
-  return {{"bytes asked of spaces", context.asked.used},
+  return {{"bytes asked of spaces", context.request_pool.used},
           {"bytes proposed to spaces", context.proposed.used},
           {"watches and waits in spaces", context.watches.used},
           {"held for other nodes", at_desks}};

@@ -51,7 +51,7 @@ struct ReadBudget {
   std::uint64_t left = 0;
   bool exceeded = false;
 
-  bool Take(std::uint64_t bytes) {
+  bool TryConsume(std::uint64_t bytes) {
     exceeded = exceeded || bytes > left;
     if (!exceeded) left -= bytes;
     return !exceeded;

@@ -11,7 +11,7 @@
 namespace quorate::store {
 namespace {
 
-constexpr std::uint64_t kAnsweredBytes = 80;  // a key in an answer, besides its texts
+constexpr std::uint64_t kResponseOverheadBytes = 80;  // a key in an answer, besides its texts
 constexpr std::size_t kExpectedAtOnce = 32;
 
 std::string CompactRevisionKey(Model model) {
@@ -69,7 +69,7 @@ RangeResult ModelKeyspace::Range(std::string_view key, std::string_view end, con
     ++result.count;
     if (options.count_only || (options.limit > 0 && result.count > options.limit)) return;
     const std::uint64_t bytes = options.keys_only ? history.key().size() : point->record_size;
-    if (options.budget != nullptr && !options.budget->Take(bytes + kAnsweredBytes)) return;
+    if (options.budget != nullptr && !options.budget->TryConsume(bytes + kResponseOverheadBytes)) return;
     if (options.keys_only) {
       if (std::optional<KeyValue> kv = KeyOnly(history, *point, reads)) result.kvs.push_back(*std::move(kv));
     } else if (const std::optional<Bytes> record = timeline().RecordOf(history, *point, reads)) {

@@ -288,7 +288,7 @@ inline void ModelsContract::WriteSome(std::mt19937_64& random, ByModel<SimpleKey
 }
 
 inline void ModelsContract::CheckAll(std::mt19937_64& random, const ByModel<SimpleKeyspace>& simple) {
-  std::map<RecordKey, std::string> kept_of_all;
+  std::map<RecordKey, std::string> all_kept;
   for (std::size_t i = 0; i < kModels; ++i) {
     const auto model = static_cast<Model>(i);
     const SimpleKeyspace& expected = simple[model];
@@ -302,13 +302,13 @@ inline void ModelsContract::CheckAll(std::mt19937_64& random, const ByModel<Simp
     std::vector<std::string> events;
     for (const auto& [place, text] : expected.Kept()) {
       if (place.revision >= expected.compacted) events.push_back(text);
-      kept_of_all.emplace(place, text);
+      all_kept.emplace(place, text);
     }
     EXPECT_EQ(History(model), events);
   }
   Flush();
   std::vector<RecordKey> places;
-  for (const auto& [place, text] : kept_of_all) places.push_back(place);
+  for (const auto& [place, text] : all_kept) places.push_back(place);
   EXPECT_EQ(Places(), places);
 }
 

@@ -16,7 +16,7 @@ namespace quorate::store {
 namespace {
 
 constexpr std::size_t kProgressRecords = 8'192;
-constexpr std::size_t kSupersededKept = 1 << 10;  // places that are kept for the next transaction
+constexpr std::size_t kSupersededCapacityMax = 1 << 10;  // places that are kept for the next transaction
 
 Status Replaced() {
   return Status::Unavailable("the keyspace was replaced by a snapshot meanwhile");
@@ -85,7 +85,7 @@ class Records final : public Timeline {
   mutable TimelineParts parts_;  // reading marks what is hot
   const std::function<void(std::uint64_t, std::uint64_t)> progress_;
   ByModel<std::unique_ptr<ModelKeyspace>> keyspaces_;
-  Revision taken_ = 0;
+  Revision allocated_revision_ = 0;
   std::uint64_t loaded_hash_ = 0;
 };
 
@@ -104,7 +104,7 @@ Status Records::LoadRecord(std::string_view table_key, std::string_view encoded)
 Status Records::LoadAll() {
   const std::shared_ptr<const EngineView> view = parts_.buffer.engine().Pin();
   for (const auto& keyspace : keyspaces_) RETURN_IF_ERROR(keyspace->Load(*view));
-  RETURN_IF_ERROR(LoadRevision(*view, kTakenRevisionKey, &taken_));
+  RETURN_IF_ERROR(LoadRevision(*view, kAllocatedRevisionKey, &allocated_revision_));
   const std::uint64_t expected = parts_.buffer.local().records;
   std::uint64_t records = 0;
   Status read;
@@ -122,7 +122,7 @@ Status Records::LoadAll() {
   }
   if (progress_) progress_(records, expected);
   for (const auto& keyspace : keyspaces_) parts_.revision = std::max(parts_.revision, keyspace->compact_revision());
-  parts_.revision = std::max(parts_.revision, taken_);
+  parts_.revision = std::max(parts_.revision, allocated_revision_);
   parts_.buffer.set_oldest_revision(records == 0 && parts_.revision == 1 ? 0 : parts_.revision + 1);
   return {};
 }
@@ -182,7 +182,7 @@ std::vector<Event> Records::Commit() {
   CHECK(transaction.open);
   transaction.open = false;
   transaction.superseded.clear();
-  if (transaction.superseded.capacity() > kSupersededKept) transaction.superseded.shrink_to_fit();
+  if (transaction.superseded.capacity() > kSupersededCapacityMax) transaction.superseded.shrink_to_fit();
   if (wrote() || QUORATE_BUG(mvcc_revision_bumped_by_empty_transaction)) ++parts_.revision;
   return std::exchange(transaction.events, {});
 }
@@ -190,8 +190,8 @@ std::vector<Event> Records::Commit() {
 Revision Records::LiftRevision(Revision least) {
   CHECK(!parts_.transaction.open);
   parts_.revision = std::max(parts_.revision + 1, least);
-  SaveRevision(parts_.buffer, std::string(kTakenRevisionKey), parts_.revision, &taken_);
-  return taken_;
+  SaveRevision(parts_.buffer, std::string(kAllocatedRevisionKey), parts_.revision, &allocated_revision_);
+  return allocated_revision_;
 }
 
 Revision Records::History(Model model, Revision from, Revision to, std::size_t max_events,
@@ -204,7 +204,7 @@ Revision Records::History(Model model, Revision from, Revision to, std::size_t m
   std::size_t events = 0;
   Revision covered = to;
   Revision current = from;
-  const auto take = [&](RecordKey key, const Bytes& encoded) {
+  const auto visit_record = [&](RecordKey key, const Bytes& encoded) {
     const Revision revision = key.revision;
     if (revision > to) return false;
     if (revision != current && events >= max_events) {
@@ -231,12 +231,12 @@ Revision Records::History(Model model, Revision from, Revision to, std::size_t m
         parts_.buffer.engine().Pin()->Scan(Table::kKv, EncodeRecordKey({from, 0}), EncodeRecordKey(in_memory),
                                            [&](std::string_view key, std::string_view) {
                                              const RecordKey place = DecodeRecordKey(key);
-                                             return more = take(place, parts_.ReadNow(place));
+                                             return more = visit_record(place, parts_.ReadNow(place));
                                            });
     CHECK(status.ok()) << status.message();
     if (!more) return covered;
   }
-  parts_.buffer.ForEachRecord(in_memory, [&](const BufferedRecord& record) { return take(record.key, record.record); });
+  parts_.buffer.ForEachRecord(in_memory, [&](const BufferedRecord& record) { return visit_record(record.key, record.record); });
   return covered;
 }
 

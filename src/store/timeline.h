@@ -28,7 +28,7 @@ namespace quorate::store {
 // In kMeta: eight bytes, big-endian. That of a model that is not etcd's has the model's number behind it, one byte.
 inline constexpr std::string_view kCompactRevisionKey = "compact_revision";
 // In kMeta, in the same form: what TakeRevision gave last.
-inline constexpr std::string_view kTakenRevisionKey = "taken_revision";
+inline constexpr std::string_view kAllocatedRevisionKey = "taken_revision";
 
 struct HistoryChunk {
   Revision from = 0;
@@ -82,7 +82,7 @@ class Timeline {
   virtual std::vector<Event> Commit() = 0;
   // The next revision, without a record: a number that is ordered with all writes and leaves nothing to compact. Inside
   // an Apply, outside a transaction.
-  Revision TakeRevision() { return LiftRevision(0); }
+  Revision AllocateRevision() { return LiftRevision(0); }
   // The same, but no lower than `least`.
   virtual Revision LiftRevision(Revision least) = 0;
 

@@ -22,8 +22,8 @@ namespace quorate::store {
 Event EventOf(Record record);
 
 // A revision in a row of kMeta, and its copy in memory, which is 0 while there is no row.
-Status LoadRevision(const EngineView& view, std::string_view key, Revision* kept);
-void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revision* kept);
+Status LoadRevision(const EngineView& view, std::string_view key, Revision* cached);
+void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revision* cached);
 
 // The open transaction, if there is one: what it wrote to all keyspaces.
 struct OpenTransaction {

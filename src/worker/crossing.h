@@ -16,7 +16,7 @@ class ThreadBridge {
  public:
   // `window`: null for a reactor that never stops reading.
   ThreadBridge(MainThreadHub& main_thread, env::Executor& worker, Window* window)
-      : to_main_(worker, main_thread.executor(), [this] { AskForReceipt(); }),
+      : to_main_(worker, main_thread.executor(), [this] { RequestAck(); }),
         to_worker_(main_thread.executor(), worker, [&main_thread] { main_thread.Publish(); }),
         window_(window) {}
 
@@ -29,9 +29,9 @@ class ThreadBridge {
   Window* window() const { return window_; }
 
  private:
-  void AskForReceipt() {
+  void RequestAck() {
     if (window_ == nullptr) return;
-    to_main_.Add([window = window_, bytes = std::exchange(gathered_bytes_, 0)] { window->Taken(bytes); });
+    to_main_.Add([window = window_, bytes = std::exchange(gathered_bytes_, 0)] { window->OnAck(bytes); });
   }
 
   Mailbox to_main_;

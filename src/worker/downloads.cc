@@ -18,7 +18,7 @@ class Downloads::Download final : public coord::SnapshotDownload {
     done_ = std::move(done);
     all_.bridge_.PostToMain([&all = all_, id = id_] { all.ReadNext(id); });
   }
-  void Take(std::uint64_t estimate_bytes, const Result<Piece>& piece) {
+  void OnChunk(std::uint64_t estimate_bytes, const Result<Piece>& piece) {
     estimate_bytes_ = estimate_bytes;
     std::exchange(done_, nullptr)(piece);
   }
@@ -38,15 +38,15 @@ std::unique_ptr<coord::SnapshotDownload> Downloads::Open(coord::SnapshotFormat f
 
 void Downloads::ReadNext(std::uint64_t id) {
   const auto& opened = on_main_.at(id);
-  if (!opened.ok()) return Tell(id, 0, opened.status());
+  if (!opened.ok()) return SendChunk(id, 0, opened.status());
   coord::SnapshotDownload& download = **opened;
   download.Next(
-      [this, id, &download](Result<Piece> piece) { Tell(id, download.size_estimate_bytes(), std::move(piece)); });
+      [this, id, &download](Result<Piece> piece) { SendChunk(id, download.size_estimate_bytes(), std::move(piece)); });
 }
 
-void Downloads::Tell(std::uint64_t id, std::uint64_t estimate_bytes, Result<Piece> piece) {
+void Downloads::SendChunk(std::uint64_t id, std::uint64_t estimate_bytes, Result<Piece> piece) {
   bridge_.PostToWorker([this, id, estimate_bytes, piece = std::move(piece)] {
-    if (const auto found = on_worker_.find(id); found != on_worker_.end()) found->second->Take(estimate_bytes, piece);
+    if (const auto found = on_worker_.find(id); found != on_worker_.end()) found->second->OnChunk(estimate_bytes, piece);
   });
 }
 

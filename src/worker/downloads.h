@@ -24,7 +24,7 @@ class Downloads {
 
   // Both at home.
   void ReadNext(std::uint64_t id);
-  void Tell(std::uint64_t id, std::uint64_t estimate_bytes, Result<Piece> piece);
+  void SendChunk(std::uint64_t id, std::uint64_t estimate_bytes, Result<Piece> piece);
 
   coord::Backend& group_;
   ThreadBridge& bridge_;

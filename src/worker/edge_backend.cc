@@ -37,9 +37,9 @@ void WorkerBackend::Propose(const coord::RequestContext& context, coord::Command
                           std::function<void(Result<coord::CommandOutcome>)> done) {
   proposals_.Begin({context, std::move(command)}, std::move(done), [this](auto& call) {
     // A put is cheaper to copy than to free here, where the allocator would have to hand its memory back to the edge.
-    auto& [as, asked] = call.question;
-    const bool put = std::holds_alternative<coord::PutRequest>(asked.body);
-    group_.Propose(as, put ? asked : std::move(asked), call.Answerer());
+    auto& [as, proposal] = call.question;
+    const bool put = std::holds_alternative<coord::PutRequest>(proposal.body);
+    group_.Propose(as, put ? proposal : std::move(proposal), call.Answerer());
   });
 }
 
@@ -72,7 +72,7 @@ coord::WatchHandle WorkerBackend::Watch(const coord::RequestContext& context, co
 
 void WorkerBackend::AskProgress(std::vector<coord::WatchHandle> watches,
                               std::function<void(std::optional<Revision>)> done) {
-  watches_.AskProgress(std::move(watches), std::move(done));
+  watches_.RequestProgress(std::move(watches), std::move(done));
 }
 
 coord::ClusterView WorkerBackend::cluster() const {
@@ -87,36 +87,36 @@ Result<std::unique_ptr<coord::SnapshotDownload>> WorkerBackend::OpenSnapshot(coo
 void WorkerBackend::ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
                               std::function<void(ReadOrNot)> done) {
   Scale scale(query);
-  const auto ask = [this](SmallReads::Call& call) {
+  const auto handler = [this](SmallReads::Call& call) {
     if (SmallRead& read = call.question; onward_ != nullptr) {
       return onward_->ReadIfSmall(read.context, read.serializable, std::move(read.query), call.Answerer());
     }
     if (call.question.serializable) return WeighAndRead(call);
     group_.ReadBarrier(call.question.context, [this, &call](const Status& passed) {
-      passed.ok() ? WeighAndRead(call) : call.Answer(Result<coord::Answer>(passed));
+      passed.ok() ? WeighAndRead(call) : call.Reply(Result<coord::Answer>(passed));
     });
   };
-  small_reads_.Begin({std::move(context), serializable, std::move(query), std::move(scale)}, std::move(done), ask);
+  small_reads_.Begin({std::move(context), serializable, std::move(query), std::move(scale)}, std::move(done), handler);
 }
 
 void WorkerBackend::WeighAndRead(SmallReads::Call& call) {
   SmallRead& read = call.question;
   const std::uint64_t bytes = read.scale.Weigh(group_, read.context);
-  if (bytes <= kSmallAnswerBytes) return group_.Read(read.context, std::move(read.query), call.Answerer());
-  call.Answer(NotSmall<coord::Query>{std::move(read.query), bytes});
+  if (bytes <= kSmallResponseBytes) return group_.Read(read.context, std::move(read.query), call.Answerer());
+  call.Reply(NotSmall<coord::Query>{std::move(read.query), bytes});
 }
 
 void WorkerBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,
                                  std::function<void(ProposedOrNot)> done) {
-  const auto ask = [this](auto& call) {
-    auto& [as, asked] = call.question;
-    if (onward_ != nullptr) return onward_->ProposeIfSmall(as, std::move(asked), call.Answerer());
-    const Result<std::uint64_t> bytes = Weigh(group_, as, asked.body);
-    if (!bytes.ok()) return call.Answer(Result<coord::CommandOutcome>(bytes.status()));
-    if (*bytes > kSmallAnswerBytes) return call.Answer(NotSmall<coord::CommandBody>{std::move(asked.body), *bytes});
-    group_.Propose(as, std::move(asked), call.Answerer());
+  const auto handler = [this](auto& call) {
+    auto& [as, proposal] = call.question;
+    if (onward_ != nullptr) return onward_->ProposeIfSmall(as, std::move(proposal), call.Answerer());
+    const Result<std::uint64_t> bytes = Weigh(group_, as, proposal.body);
+    if (!bytes.ok()) return call.Reply(Result<coord::CommandOutcome>(bytes.status()));
+    if (*bytes > kSmallResponseBytes) return call.Reply(NotSmall<coord::CommandBody>{std::move(proposal.body), *bytes});
+    group_.Propose(as, std::move(proposal), call.Answerer());
   };
-  small_proposals_.Begin({std::move(context), std::move(command)}, std::move(done), ask);
+  small_proposals_.Begin({std::move(context), std::move(command)}, std::move(done), handler);
 }
 
 bool WorkerBackend::idle() const {

@@ -59,7 +59,7 @@ class WorkerBackend final : public coord::Backend, public FastPath {
 
  private:
   template <class Body>
-  struct Asked {
+  struct Request {
     coord::RequestContext context;
     Body body;
   };
@@ -82,11 +82,11 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   Watches watches_;
   Downloads downloads_{group_, bridge_};
   // Last, for what waits for an answer may hold a watch or a download.
-  PendingCalls<Asked<coord::Command>, Result<coord::CommandOutcome>> proposals_{bridge_};
-  PendingCalls<Asked<coord::Query>, Result<coord::Answer>> reads_{bridge_};
+  PendingCalls<Request<coord::Command>, Result<coord::CommandOutcome>> proposals_{bridge_};
+  PendingCalls<Request<coord::Query>, Result<coord::Answer>> reads_{bridge_};
   PendingCalls<coord::RequestContext, Status> checks_{bridge_};
   SmallReads small_reads_{bridge_};
-  PendingCalls<Asked<coord::Command>, ProposedOrNot> small_proposals_{bridge_};
+  PendingCalls<Request<coord::Command>, ProposedOrNot> small_proposals_{bridge_};
 };
 
 }  // namespace quorate::edge

@@ -42,7 +42,7 @@ class MainThreadHub {
   }
 
   // By their numbers, 0 for the home thread: where the group's connections are best, and where one was lately.
-  std::atomic<std::size_t> reactor = 0, asked_from = 0;
+  std::atomic<std::size_t> reactor = 0, client_reactor = 0;
 
  private:
   coord::Backend& backend_;

@@ -6,7 +6,7 @@
 namespace quorate::edge {
 namespace {
 
-constexpr std::size_t kTasksKept = 4'096;  // the room that a burst took beyond this is given back
+constexpr std::size_t kRetainedCapacity = 4'096;  // the room that a burst took beyond this is given back
 
 }  // namespace
 
@@ -46,7 +46,7 @@ void Mailbox::Receive() {
     std::exchange(letter->task, nullptr)();
   }
   running_.clear();
-  if (running_.capacity() > kTasksKept) running_.shrink_to_fit();
+  if (running_.capacity() > kRetainedCapacity) running_.shrink_to_fit();
 }
 
 }  // namespace quorate::edge

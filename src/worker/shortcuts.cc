@@ -44,7 +44,7 @@ bool AreRefusedTogether(coord::Backend& group, const coord::RequestContext& cont
     if (range.end.empty()) continue;
     bool may = false;  // A range that the caller may not read is not weighed.
     group.Read(context, coord::MayReadQuery{range.key, range.end},
-               [&may](const Result<coord::Answer>& told) { may = told.ok(); });
+               [&may](const Result<coord::Answer>& answer) { may = answer.ok(); });
     if (may) all.success.emplace_back(coord::RangeRequest{.key = range.key, .end = range.end, .count_only = true});
   }
   if (all.success.size() <= coord::kKeyspacePassesMax) return false;
@@ -63,8 +63,8 @@ std::uint64_t Scale::Weigh(coord::Backend& group, const coord::RequestContext& c
   if (AreRefusedTogether(group, context, sizes_)) return 0;
   std::uint64_t bytes = 0;
   for (coord::SizeQuery& size : sizes_) {
-    group.Read(context, std::move(size), [&bytes](const Result<coord::Answer>& told) {
-      if (told.ok()) bytes += std::get<std::uint64_t>(told->body);  // who is refused is refused again when it reads
+    group.Read(context, std::move(size), [&bytes](const Result<coord::Answer>& answer) {
+      if (answer.ok()) bytes += std::get<std::uint64_t>(answer->body);  // who is refused is refused again when it reads
     });
   }
   return std::min(bytes, bytes_max_);
@@ -74,8 +74,8 @@ Result<std::uint64_t> Weigh(coord::Backend& group, const coord::RequestContext& 
                             const coord::CommandBody& body) {
   Result<std::uint64_t> bytes = std::uint64_t{0};
   const std::shared_ptr<const coord::CommandBody> borrowed(std::shared_ptr<void>(), &body);
-  group.Read(context, coord::SizeQuery{borrowed}, [&bytes](const Result<coord::Answer>& told) {
-    bytes = told.ok() ? Result<std::uint64_t>(std::get<std::uint64_t>(told->body)) : told.status();
+  group.Read(context, coord::SizeQuery{borrowed}, [&bytes](const Result<coord::Answer>& answer) {
+    bytes = answer.ok() ? Result<std::uint64_t>(std::get<std::uint64_t>(answer->body)) : answer.status();
   });
   return bytes;
 }

@@ -15,7 +15,7 @@
 namespace quorate::edge {
 
 // Times the calls that a connection may have open, this is what it may have waiting for it.
-inline constexpr std::uint64_t kSmallAnswerBytes = 4096;
+inline constexpr std::uint64_t kSmallResponseBytes = 4096;
 
 // Nothing was done; who has room for so many bytes asks the backend.
 template <class Request>

@@ -10,14 +10,14 @@ namespace {
 
 // What its tasks post runs at once, while the space is in the processor's cache; but the reactor has others too.
 constexpr int kRoundsOfATurn = 4;
-constexpr std::size_t kStrandTasksKept = 64;  // the room that a burst took beyond this is given back
+constexpr std::size_t kStrandRetainedCapacity = 64;  // the room that a burst took beyond this is given back
 
 }  // namespace
 
 // ---- moving
 
 void Strand::Offload(env::Executor& reactor) {
-  CHECK(movable_ && !offloaded_ && !kept());
+  CHECK(movable_ && !offloaded_ && !pinned());
   for (const auto& [id, timer] : timers_) {
     if (timer.stay == stay_) main_thread_.Cancel(timer.there);
   }
@@ -31,9 +31,9 @@ void Strand::Reclaim() {
   if (outgoing_ != 0) main_thread_.Post([self = shared_from_this()] { self->DrainMainQueue(); });  // its reactor may be held up
 }
 
-std::shared_ptr<const void> Strand::Keep() {
+std::shared_ptr<const void> Strand::Pin() {
   Reclaim();
-  was_kept_ = true;
+  was_pinned_ = true;
   if (keepers_ == nullptr) keepers_ = std::make_shared<bool>();
   return keepers_;
 }
@@ -94,7 +94,7 @@ void Strand::RunPosted() {
     lock.unlock();
     for (Task& task : turn_) std::exchange(task, nullptr)();
     turn_.clear();
-    if (turn_.capacity() > kStrandTasksKept) turn_.shrink_to_fit();
+    if (turn_.capacity() > kStrandRetainedCapacity) turn_.shrink_to_fit();
   }
 }
 

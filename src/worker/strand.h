@@ -39,9 +39,9 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   void Offload(env::Executor& reactor);  // REQUIRES that it is neither lent nor kept, and not from its own tasks
   void Reclaim();
   // Recalls it; it is kept until the last copy of the result is gone.
-  [[nodiscard]] std::shared_ptr<const void> Keep();
-  bool kept() const { return keepers_.use_count() > 1; }
-  bool TakeWasKept() { return std::exchange(was_kept_, false) || kept(); }  // since the last call
+  [[nodiscard]] std::shared_ptr<const void> Pin();
+  bool pinned() const { return keepers_.use_count() > 1; }
+  bool TakeWasPinned() { return std::exchange(was_pinned_, false) || pinned(); }  // since the last call
 
   // Each runs `task` from inside while the strand is at home and nothing would be overtaken.
   // From home, on the strand: as Executor::Dispatch.
@@ -107,7 +107,7 @@ class Strand final : public std::enable_shared_from_this<Strand>, private env::E
   bool scheduled_ = false;  // where_ will run what is posted
 
   std::shared_ptr<const void> keepers_;
-  bool was_kept_ = false;
+  bool was_pinned_ = false;
 };
 
 }  // namespace quorate::edge

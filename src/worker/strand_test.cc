@@ -34,11 +34,11 @@ class StrandTest : public testing::Test {
  protected:
   // Runs `task` on the strand, and waits for what it tells home.
   template <class Task>
-  auto Ask(Task task) {
-    std::optional<decltype(task())> told;
-    strand_->executor().Post([&] { strand_->RunOnMain([&told, answer = task()] { told = answer; }); });
-    EXPECT_TRUE(main_thread_.RunUntil([&] { return told.has_value(); }, kTimeoutNs));
-    return told.value();
+  auto RunAndWait(Task task) {
+    std::optional<decltype(task())> result;
+    strand_->executor().Post([&] { strand_->RunOnMain([&result, answer = task()] { result = answer; }); });
+    EXPECT_TRUE(main_thread_.RunUntil([&] { return result.has_value(); }, kTimeoutNs));
+    return result.value();
   }
 
   env::PosixClock clock_;
@@ -49,14 +49,14 @@ class StrandTest : public testing::Test {
 
 TEST_F(StrandTest, RunsWhereItIsLent) {
   const auto where = [] { return std::this_thread::get_id(); };
-  EXPECT_EQ(Ask(where), where());
+  EXPECT_EQ(RunAndWait(where), where());
   strand_->Offload(others_[0].executor);
   EXPECT_FALSE(strand_->IsWithCaller());
-  EXPECT_EQ(Ask(where), others_[0].thread.get_id());
-  EXPECT_TRUE(Ask([this] { return strand_->IsWithCaller() && Strand::CallerIsAway(); }));
-  const std::shared_ptr<const void> kept = strand_->Keep();
-  EXPECT_TRUE(strand_->kept());
-  EXPECT_EQ(Ask(where), where());
+  EXPECT_EQ(RunAndWait(where), others_[0].thread.get_id());
+  EXPECT_TRUE(RunAndWait([this] { return strand_->IsWithCaller() && Strand::CallerIsAway(); }));
+  const std::shared_ptr<const void> pin = strand_->Pin();
+  EXPECT_TRUE(strand_->pinned());
+  EXPECT_EQ(RunAndWait(where), where());
 }
 
 TEST_F(StrandTest, AtHomeNothingWaits) {

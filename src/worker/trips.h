@@ -21,19 +21,19 @@ class PendingCalls {
  public:
   class Call {
    public:
-    Call(PendingCalls& all, Question&& asked, std::function<void(Value)>&& done)
-        : question(std::move(asked)), all_(all), done_(std::move(done)) {}
+    Call(PendingCalls& all, Question&& input, std::function<void(Value)>&& done)
+        : question(std::move(input)), all_(all), done_(std::move(done)) {}
 
     // Once; home does not touch the trip afterwards.
-    void Answer(Value&& value) {
-      answer_.emplace(std::move(value));
+    void Reply(Value&& value) {
+      reply_.emplace(std::move(value));
       all_.bridge_.PostToWorker([this] {
-        done_(*std::move(answer_));
+        done_(*std::move(reply_));
         all_.open_.erase(place_);
       });
     }
     auto Answerer() {
-      return [this](Value value) { Answer(std::move(value)); };
+      return [this](Value value) { Reply(std::move(value)); };
     }
 
     Question question;
@@ -42,18 +42,18 @@ class PendingCalls {
     friend PendingCalls;
     PendingCalls& all_;
     const std::function<void(Value)> done_;
-    std::optional<Value> answer_;
+    std::optional<Value> reply_;
     typename std::list<Call>::iterator place_;
   };
 
   explicit PendingCalls(ThreadBridge& bridge) : bridge_(bridge) {}
 
   // `ask` is called with the trip at home. If it is no larger than a pointer, the trip is all that is allocated.
-  template <class Ask>
-  void Begin(Question&& question, std::function<void(Value)>&& done, Ask ask) {
+  template <class Handler>
+  void Begin(Question&& question, std::function<void(Value)>&& done, Handler handler) {
     Call& call = open_.emplace_front(*this, std::move(question), std::move(done));
     call.place_ = open_.begin();
-    bridge_.PostToMain([&call, ask = std::move(ask)] { ask(call); }, std::as_bytes(std::span(&call, 1)));
+    bridge_.PostToMain([&call, handler = std::move(handler)] { handler(call); }, std::as_bytes(std::span(&call, 1)));
   }
   bool empty() const { return open_.empty(); }
 

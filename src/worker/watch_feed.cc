@@ -53,7 +53,7 @@ void WatchFeed::Stream::OnCompacted(std::int64_t id, Revision compact_revision) 
 
 bool WatchFeed::Stream::CanTake() const {
   if (in_flight_bytes_ <= kStreamBytesMax && feed_.in_flight_bytes_ <= kWorkerBytesMax) return !full;
-  feed_.ResumeWhenTaken();
+  feed_.ResumeAfterDelivery();
   return false;
 }
 
@@ -66,11 +66,11 @@ void WatchFeed::Add(coord::WatchHandle watch, const coord::RequestContext& conte
   Cancel(watch);
   request.id = static_cast<std::int64_t>(watch);
   beginning_.emplace(watch, std::move(created));
-  const auto begun = [this, watch](Result<Revision> began) { TellBegun(watch, std::move(began)); };
+  const auto begun = [this, watch](Result<Revision> began) { NotifyCreated(watch, std::move(began)); };
   at_hub_.emplace(watch, group_.Watch(context, std::move(request), stream, begun));
 }
 
-void WatchFeed::TellBegun(coord::WatchHandle watch, Result<Revision> began) {
+void WatchFeed::NotifyCreated(coord::WatchHandle watch, Result<Revision> began) {
   if (const auto created = beginning_.extract(watch)) created.mapped()(std::move(began));
 }
 
@@ -79,10 +79,10 @@ void WatchFeed::Cancel(coord::WatchHandle watch) {
   if (found == at_hub_.end()) return;
   group_.CancelWatch(found->second);
   at_hub_.erase(found);
-  TellBegun(watch, Status(StatusCode::kCancelled, {}));  // or its trip would never end
+  NotifyCreated(watch, Status(StatusCode::kCancelled, {}));  // or its trip would never end
 }
 
-void WatchFeed::AskProgress(std::vector<coord::WatchHandle> watches,
+void WatchFeed::RequestProgress(std::vector<coord::WatchHandle> watches,
                             std::function<void(std::optional<Revision>)> done) {
   for (coord::WatchHandle& watch : watches) {
     const auto found = at_hub_.find(watch);
@@ -125,12 +125,12 @@ void WatchFeed::Deliver(Delivery& delivery) {
 
 bool WatchFeed::Lags() {
   if (unreached_ <= kUnreachedMax) return false;
-  ResumeWhenTaken();
+  ResumeAfterDelivery();
   return true;
 }
 
 // There and back, behind all that is under way.
-void WatchFeed::ResumeWhenTaken() {
+void WatchFeed::ResumeAfterDelivery() {
   if (std::exchange(resuming_, true)) return;
   bridge_.PostToWorker([this] {
     bridge_.PostToMain([this] {

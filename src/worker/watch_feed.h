@@ -55,7 +55,7 @@ class WatchFeed {
   void Add(coord::WatchHandle watch, const coord::RequestContext& context, coord::WatchRequest request, Stream* stream,
            std::function<void(Result<Revision>)> created);
   void Cancel(coord::WatchHandle watch);
-  void AskProgress(std::vector<coord::WatchHandle> watches, std::function<void(std::optional<Revision>)> done);
+  void RequestProgress(std::vector<coord::WatchHandle> watches, std::function<void(std::optional<Revision>)> done);
   void Resume() { group_.ResumeWatches(); }
   // Whether the edge has yet to reach so many watches that answers would wait behind more. If so, the hub is resumed
   // when it has.
@@ -64,10 +64,10 @@ class WatchFeed {
  private:
   struct Delivery;
 
-  void TellBegun(coord::WatchHandle watch, Result<Revision> began);
+  void NotifyCreated(coord::WatchHandle watch, Result<Revision> began);
   void Send(Stream& stream, coord::WatchHandle watch, Revision revision, std::vector<coord::WatchEvent> events);
   void Deliver(Delivery& delivery);  // on the edge's thread
-  void ResumeWhenTaken();
+  void ResumeAfterDelivery();
 
   coord::Backend& group_;
   ThreadBridge& bridge_;

@@ -6,7 +6,7 @@
 namespace quorate::edge {
 namespace {
 
-constexpr std::uint64_t kLookAgainNs = 50'000'000;
+constexpr std::uint64_t kPollIntervalNs = 50'000'000;
 
 }  // namespace
 
@@ -52,13 +52,13 @@ void Watches::Cancel(coord::WatchHandle handle) {
   sinks_.erase(sinks_.find(sink.real));
 }
 
-void Watches::AskProgress(std::vector<coord::WatchHandle> handles, std::function<void(std::optional<Revision>)> done) {
-  auto answer = [this, handles, done = std::move(done)](std::optional<Revision> reached) {
+void Watches::RequestProgress(std::vector<coord::WatchHandle> handles, std::function<void(std::optional<Revision>)> done) {
+  auto on_progress = [this, handles, done = std::move(done)](std::optional<Revision> reached) {
     const bool given = std::ranges::all_of(handles, [this](auto handle) { return FindBegun(handle) != nullptr; });
     done(given ? reached : std::nullopt);
   };
-  progress_.Begin(std::move(handles), std::move(answer),
-                  [this](auto& call) { feed_.AskProgress(std::move(call.question), call.Answerer()); });
+  progress_.Begin(std::move(handles), std::move(on_progress),
+                  [this](auto& call) { feed_.RequestProgress(std::move(call.question), call.Answerer()); });
 }
 
 Watches::Watch* Watches::FindBegun(coord::WatchHandle handle) {
@@ -93,28 +93,28 @@ bool Watches::CheckCapacity(Sink& sink) {
   if (sink.real->CanTake()) return true;
   sink.stream->full = true;
   full_.insert(&sink);
-  LookLater();
+  SchedulePoll();
   return false;
 }
 
 void Watches::Resume() {
-  if (full_.empty() || std::exchange(looks_soon_, true)) return;
+  if (full_.empty() || std::exchange(poll_posted_, true)) return;
   executor_.Post([this] {
-    looks_soon_ = false;
+    poll_posted_ = false;
     const std::size_t freed = std::erase_if(full_, [](Sink* sink) {
       sink->stream->full = !sink->real->CanTake();
       return !sink->stream->full;
     });
     if (freed > 0) bridge_.PostToMain([this] { feed_.Resume(); });
-    if (!full_.empty()) LookLater();
+    if (!full_.empty()) SchedulePoll();
   });
 }
 
 // A sink that was full by what others on its connection hold is not told when they have let go.
-void Watches::LookLater() {
-  if (std::exchange(looks_later_, true)) return;
-  executor_.After(kLookAgainNs, [this] {
-    looks_later_ = false;
+void Watches::SchedulePoll() {
+  if (std::exchange(poll_timer_armed_, true)) return;
+  executor_.After(kPollIntervalNs, [this] {
+    poll_timer_armed_ = false;
     Resume();
   });
 }

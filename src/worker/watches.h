@@ -28,12 +28,12 @@ class Watches final : private WatchFeed::Receiver {
   coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                          std::function<void(Result<Revision>)> created);
   void Cancel(coord::WatchHandle handle);
-  void AskProgress(std::vector<coord::WatchHandle> handles, std::function<void(std::optional<Revision>)> done);
+  void RequestProgress(std::vector<coord::WatchHandle> handles, std::function<void(std::optional<Revision>)> done);
   void Resume();
 
   WatchFeed& feed() { return feed_; }
   bool idle() const {
-    return watches_.empty() && beginnings_.empty() && progress_.empty() && !looks_soon_ && !looks_later_;
+    return watches_.empty() && beginnings_.empty() && progress_.empty() && !poll_posted_ && !poll_timer_armed_;
   }
 
  private:
@@ -53,7 +53,7 @@ class Watches final : private WatchFeed::Receiver {
   Watch* FindBegun(coord::WatchHandle handle);
   void Begin(coord::WatchHandle handle, coord::RequestContext context, std::function<void(Result<Revision>)> created);
   bool CheckCapacity(Sink& sink);  // if not, home is told
-  void LookLater();
+  void SchedulePoll();
 
   ThreadBridge& bridge_;
   env::Executor& executor_;
@@ -61,8 +61,8 @@ class Watches final : private WatchFeed::Receiver {
   std::unordered_set<Sink*> full_;
   std::unordered_map<coord::WatchHandle, Watch> watches_;
   coord::WatchHandle last_handle_ = 0;
-  bool looks_soon_ = false;
-  bool looks_later_ = false;
+  bool poll_posted_ = false;
+  bool poll_timer_armed_ = false;
   PendingCalls<coord::WatchRequest, Result<Revision>> beginnings_{bridge_};
   PendingCalls<std::vector<coord::WatchHandle>, std::optional<Revision>> progress_{bridge_};
   WatchFeed feed_;

@@ -36,8 +36,8 @@ class Window {
     if (!paused_ && sent_ > limit_) Weigh();
     return sent_ - before;
   }
-  void Taken(std::uint64_t bytes) {
-    taken_ += bytes;
+  void OnAck(std::uint64_t bytes) {
+    acked_bytes_ += bytes;
     if (awaits_ && awaits_.exchange(false)) worker_.Post([this] { Weigh(); });
   }
 
@@ -47,7 +47,7 @@ class Window {
   // It says that it waits before it looks: so it sees what is taken meanwhile, or is told.
   void Weigh() {
     awaits_ = true;
-    limit_ = taken_ + kInFlightBytesMax;
+    limit_ = acked_bytes_ + kInFlightBytesMax;
     const bool full = sent_ > limit_;
     if (!full) awaits_ = false;
     if (std::exchange(paused_, full) != full) intake_.pause_reading(full);
@@ -58,7 +58,7 @@ class Window {
   std::uint64_t tasks_ = 0, sent_ = 0;
   std::uint64_t limit_ = kInFlightBytesMax;  // as of the last look
   bool paused_ = false;
-  alignas(kCacheLine) std::atomic<std::uint64_t> taken_ = 0;
+  alignas(kCacheLine) std::atomic<std::uint64_t> acked_bytes_ = 0;
   std::atomic<bool> awaits_ = false;
 };
 

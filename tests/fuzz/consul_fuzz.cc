@@ -12,12 +12,12 @@ namespace {
 
 struct Exchange final : net::HttpExchange {
   void Respond(net::HttpResponse response) override {
-    CHECK(!answer) << "answered twice";
+    CHECK(!sent_response) << "answered twice";
     frontend::json::Document document{response.body, {}};
     std::string error;
     CHECK(response.content_type != "application/json" || ScanWhole(&document, &error)) << error << response.body;
     for (const auto& [name, value] : response.headers) CHECK(value.find('\n') == value.npos) << name;
-    answer = std::move(response);
+    sent_response = std::move(response);
   }
   void Begin(const net::HttpResponse&) override {}
   void Write(std::string) override {}
@@ -28,7 +28,7 @@ struct Exchange final : net::HttpExchange {
   void Reserve(std::size_t) override {}
   std::string peer() const override { return "192.0.2.1:4711"; }
 
-  std::optional<net::HttpResponse> answer;
+  std::optional<net::HttpResponse> sent_response;
   std::unique_ptr<net::HttpHandler> handler;
 };
 
@@ -109,11 +109,11 @@ void Run(std::string_view input) {
     exchange.handler = api.OpenHttp(request, exchange);
     if (exchange.handler == nullptr) api.Handle(request, std::bind_front(&Exchange::Respond, &exchange));
     member.executor.RunDue();
-    if (exchange.answer && exchange.answer->body.starts_with(R"({"ID":")")) id = exchange.answer->body.substr(7, 36);
+    if (exchange.sent_response && exchange.sent_response->body.starts_with(R"({"ID":")")) id = exchange.sent_response->body.substr(7, 36);
   }
   member.executor.RunFor(2 * host::kSecond);
   std::size_t open = 0;
-  for (const Exchange& exchange : exchanges) open += exchange.answer ? 0 : 1;
+  for (const Exchange& exchange : exchanges) open += exchange.sent_response ? 0 : 1;
   CHECK(open == api.blocked()) << "a request is neither answered nor waits";
   exchanges.clear();
   CHECK(api.blocked() == 0) << "a query waits without its client";

@@ -44,7 +44,7 @@ Inputs SaslSeeds() {
 // The input is the client's response to the challenge. Its first @ stands for bob's correct proof.
 bool RunSasl(std::string_view input) {
   const std::unique_ptr<zk::SaslExchange> exchange = zk::DigestMd5({{"bob", "secret"}, {"bo\xc3", "p\xc3\xa4\xc2"}})();
-  const std::string challenge = exchange->Take("").value().token.value();
+  const std::string challenge = exchange->ProcessToken("").value().token.value();
   const std::size_t begin = challenge.find("nonce=\"") + 7;
   const std::string nonce = challenge.substr(begin, challenge.find('"', begin) - begin);
   const auto hex_md5 = [](const std::string& bytes) { return zk::HexDigits(Digest(EVP_md5(), bytes)); };
@@ -53,9 +53,9 @@ bool RunSasl(std::string_view input) {
   std::string response(input);
   const std::size_t mark = response.find('@');
   if (mark != std::string::npos) response.replace(mark, 1, proof);
-  const Result<zk::SaslExchange::Step> step = exchange->Take(response);
+  const Result<zk::SaslExchange::Step> step = exchange->ProcessToken(response);
   CHECK(!step.ok() || (mark != std::string::npos && step->user == "bob")) << "a login without the proof";
-  CHECK(!exchange->Take(response).ok()) << "a response was accepted a second time";
+  CHECK(!exchange->ProcessToken(response).ok()) << "a response was accepted a second time";
   return step.ok();
 }
 
@@ -137,34 +137,34 @@ const Chain& TheChain() {
 
 Inputs ChainSeeds() {
   const Chain& chain = TheChain();
-  const std::string shown = chain.leaf.der() + chain.middle.der();
-  return {"-" + shown + chain.root.der(), "s" + shown, "i" + shown};
+  const std::string presented = chain.leaf.der() + chain.middle.der();
+  return {"-" + presented + chain.root.der(), "s" + presented, "i" + presented};
 }
 
 // One letter, then the peer's certificates in DER, its own first. Mutations break signatures, so the letter may ask for
 // new ones: "s" signs the peer's certificate again, and "i" the intermediate CA's.
 bool RunChain(std::string_view input) {
   if (input.empty()) return false;
-  std::vector<env::CertificatePtr> shown;
+  std::vector<env::CertificatePtr> presented;
   const auto* at = reinterpret_cast<const unsigned char*>(input.data()) + 1;
   const unsigned char* const end = at + input.size() - 1;
-  while (X509* const next = d2i_X509(nullptr, &at, end - at)) shown.emplace_back(next);
+  while (X509* const next = d2i_X509(nullptr, &at, end - at)) presented.emplace_back(next);
   ERR_clear_error();
-  if (shown.empty()) return false;
+  if (presented.empty()) return false;
   const Chain& chain = TheChain();
-  if (input[0] == 's') X509_sign(shown[0].get(), chain.middle.key.get(), nullptr);
-  if (input[0] == 'i' && shown.size() > 1) X509_sign(shown[1].get(), chain.root.key.get(), nullptr);
+  if (input[0] == 's') X509_sign(presented[0].get(), chain.middle.key.get(), nullptr);
+  if (input[0] == 'i' && presented.size() > 1) X509_sign(presented[1].get(), chain.root.key.get(), nullptr);
 
-  X509* const own = shown[0].get();
+  X509* const own = presented[0].get();
   zk::JavaSubject(own);
   for (const char* const host : {"a.n.test", "127.0.0.1", "::1%lo"}) env::NamesMember(own, host);
   X509_STORE* const trusted = X509_STORE_new();
   X509_STORE_add_cert(trusted, chain.root.certificate.get());
   STACK_OF(X509)* const others = sk_X509_new_null();
-  for (const env::CertificatePtr& certificate : shown) sk_X509_push(others, certificate.get());
+  for (const env::CertificatePtr& certificate : presented) sk_X509_push(others, certificate.get());
   X509_STORE_CTX* const handshake = X509_STORE_CTX_new();
   X509_STORE_CTX_init(handshake, trusted, own, others);
-  const env::CertificateRefusal refusal = env::JudgeChain(handshake, env::CertificateUser::kClient, {"ca.pem", {}});
+  const env::CertificateRefusal refusal = env::VerifyChain(handshake, env::CertificateUser::kClient, {"ca.pem", {}});
   X509_STORE_CTX_free(handshake);
   sk_X509_free(others);
   X509_STORE_free(trusted);

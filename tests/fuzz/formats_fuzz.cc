@@ -115,7 +115,7 @@ Inputs ZkSnapshotSeeds() {
 bool RunZkSnapshot(std::string_view input) {
   const MemoryFile file(input.starts_with('\x82') ? std::string(input) : SnapshotFileOf(input));
   Result<cli::zookeeper::Image> image = cli::zookeeper::ReadSnapshotFile(file.path());
-  return image.ok() && image->Settle().ok() && !image->Sessions().empty();
+  return image.ok() && image->Finalize().ok() && !image->Sessions().empty();
 }
 
 Inputs ZkLogSeeds() {
@@ -148,7 +148,7 @@ bool RunZkLog(std::string_view input) {
   image.ReadSnapshot(body);
   const MemoryFile file(log.append(input));
   const auto apply = [&image](const auto& txn) { return image.Apply(txn) ? Status() : Status::DataLoss("unreadable"); };
-  return cli::zookeeper::ReadLogFile(file.path(), apply).ok() && image.Settle().ok();
+  return cli::zookeeper::ReadLogFile(file.path(), apply).ok() && image.Finalize().ok();
 }
 
 // ---- backups and the data directory

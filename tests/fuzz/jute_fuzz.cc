@@ -55,8 +55,8 @@ void Run(std::string_view input) {
   zk::TestClient client(port, "");
   const std::size_t piece = 8 * static_cast<std::size_t>(static_cast<unsigned char>(input[0])) + 1;
   for (std::size_t at = 1; at < input.size(); at += piece) {
-    const std::string answers = client.Exchange(input.substr(at, piece));
-    zk::JuteReader frames(answers);
+    const std::string replies = client.Exchange(input.substr(at, piece));
+    zk::JuteReader frames(replies);
     while (!frames.rest().empty()) frames.Text();
     CHECK(frames.ok()) << "an answer is no whole frame";
   }

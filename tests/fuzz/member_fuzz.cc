@@ -171,7 +171,7 @@ class Cluster {
       case kPass:
         return loop_.RunFor((r->Get8() % 32) * kTickNs);
       case kFrame:
-        return Say(std::string(r->GetBytes()));
+        return InjectFrame(std::string(r->GetBytes()));
       case kChange:
         other_wire_.change = r->GetVarint();
         other_wire_.bytes = r->GetBytes();
@@ -187,7 +187,7 @@ class Cluster {
       case kSnapshot:
         return SendSnapshot(r);
       case kClient:
-        return Ask();
+        return SendClientRequests();
       default:
         return Link();
     }
@@ -252,14 +252,14 @@ class Cluster {
     other_->group().OnLinkUp(kHonest, link_, honest_node_->incarnation());
   }
 
-  void Say(const std::string& message) {
+  void InjectFrame(const std::string& message) {
     Writer w;
     w.Put8(kPeerMessageVersion);
     w.PutId(kGroup);
     w.PutRaw(message);
     honest().OnFrame(kHostile, link_, Bytes(std::move(w).Take()));
   }
-  void Tell(const replica::SnapshotMessage& message) {
+  void InjectSnapshotMessage(const replica::SnapshotMessage& message) {
     honest().OnFrame(kHostile, link_,
                      EncodePeerMessage(kGroup, replica::SnapshotFrame{replica::EncodeSnapshotMessage(message)}));
   }
@@ -292,13 +292,13 @@ class Cluster {
     std::string file = writer.Header(header);
     file += writer.Rows(sent);
     file += writer.End();
-    Tell(replica::SnapshotOffer{header.meta, status.leadership.ballot.number, file.size(), false});
+    InjectSnapshotMessage(replica::SnapshotOffer{header.meta, status.leadership.ballot.number, file.size(), false});
     // At once: asked for the rest, the other member would say that it sends none.
-    Tell(replica::SnapshotData{header.meta.id, 0, true, Bytes(file)});
+    InjectSnapshotMessage(replica::SnapshotData{header.meta.id, 0, true, Bytes(file)});
     loop_.RunFor(3 * kTickNs);
   }
 
-  void Ask() {
+  void SendClientRequests() {
     coord::PutRequest put;
     put.key = "key";
     ++waiting_;

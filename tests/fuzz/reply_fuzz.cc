@@ -10,9 +10,9 @@ constexpr std::size_t kBodyBytes = 16;
 std::string Meaning(std::string_view input, std::size_t piece) {
   net::H1ResponseParser parser(false, kBodyBytes);
   for (std::size_t at = 0; at < input.size(); at += piece) {
-    if (!parser.Take(input.substr(at, piece)).ok()) return "refused";
+    if (!parser.Parse(input.substr(at, piece)).ok()) return "refused";
   }
-  parser.TakeEnd();
+  parser.OnEof();
   const net::HttpReply& reply = parser.reply();
   CHECK(reply.body.size() <= kBodyBytes);
   for (const auto& [name, value] : reply.headers) CHECK((name + value).find_first_of("\r\n") == std::string::npos);

@@ -20,7 +20,7 @@ namespace quorate::fuzz {
 namespace {
 
 using fleet::remote::Encode;
-using fleet::remote::Say;
+using fleet::remote::MessageType;
 using Inputs = std::vector<std::string>;
 
 constexpr ReplicaId kSelf(1), kPeer(2);
@@ -67,7 +67,7 @@ class Node final : private env::Transport, private env::Random {
     CHECK(loop_.RunUntil(
         [this] { return machine() != nullptr && machine()->feature_level() == coord::kFeatureLevelMax; }));
     router().OnLinkUp(kPeer, link_, Incarnation(1));
-    Do(kMessage, Encode(Say::kEnter, fleet::remote::kNoId));
+    Do(kMessage, Encode(MessageType::kEnter, fleet::remote::kNoId));
   }
 
   void Run(std::string_view input) {
@@ -103,7 +103,7 @@ class Node final : private env::Transport, private env::Random {
     host::HostOptions options;
     options.cluster = kCluster;
     options.self = {kSelf, "n1", {"http://n1:2380"}, {"http://n1:2379"}};
-    options.told = {{kSelf, "n1", {"http://n1:2380"}, {}, false}};
+    options.startup_members = {{kSelf, "n1", {"http://n1:2380"}, {}, false}};
     options.group.core.self = kSelf;
     options.group.core.initial.voters = {kSelf};
     options.group.on_failure = [this](const Status& why) {  // only for an entry that needs a newer build
@@ -161,16 +161,16 @@ class Node final : private env::Transport, private env::Random {
 };
 
 template <class... Field>
-std::string Call(Say say, std::uint64_t id, const Field&... fields) {
+std::string Call(MessageType type, std::uint64_t id, const Field&... fields) {
   const std::uint64_t time_left_ns = 10 * kTickNs;
-  return StepOf(kMessage, Encode(say, id, LogIndex(1), time_left_ns, coord::RequestContext(), fields...));
+  return StepOf(kMessage, Encode(type, id, LogIndex(1), time_left_ns, coord::RequestContext(), fields...));
 }
 
 std::string Propose(coord::CommandBody body) {
   if (auto* part = std::get_if<coord::PreparePart>(&body); part != nullptr && part->request == nullptr) {
     part->request = std::make_shared<const coord::TxnRequest>();
   }
-  return Call(Say::kPropose, 1, true, coord::Command{{}, std::move(body)});
+  return Call(MessageType::kPropose, 1, true, coord::Command{{}, std::move(body)});
 }
 
 // One value of each alternative, with default members.
@@ -186,14 +186,14 @@ std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
   namespace across = coord::across;
   const across::AttemptSpec terms{{kPeer, Incarnation(1), 1}, across::CommitMode::kVotes, {coord::kSystemGroup, space}};
   const coord::PreparePart part{across::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
-  const auto ask = [](std::string encoded_part) {
+  const auto encode_query = [](std::string encoded_part) {
     const coord::PartQuery query{across::Encode(across::Question{std::move(encoded_part)})};
-    return Call(Say::kRead, 2, false, false, coord::Query(query));
+    return Call(MessageType::kRead, 2, false, false, coord::Query(query));
   };
   Writer encoded;
   coord::EncodeBody(part, &encoded);
   const std::vector<across::Step> steps = {{terms.attempt, {.verb = across::Move::Verb::kFinish}}};
-  return ask(encoded.str()) + Propose(part) + ask("") + Propose(coord::SettleParts{across::Encode(steps)});
+  return encode_query(encoded.str()) + Propose(part) + encode_query("") + Propose(coord::ApplyPartActions{across::Encode(steps)});
 }
 
 // Each seed begins with a put, so that the other steps find a key.
@@ -203,23 +203,23 @@ Inputs RequestSeeds() {
   const std::uint64_t id = 5, none = 0;
   const GroupId space = Node().space();
   Inputs seeds = {
-      Call(Say::kRead, 2, true, true, coord::Query(range)) +
-          Call(Say::kRead, 3, false, true, coord::Query(coord::TxnQuery{txn})),
-      Call(Say::kRead, 2, false, false,
+      Call(MessageType::kRead, 2, true, true, coord::Query(range)) +
+          Call(MessageType::kRead, 3, false, true, coord::Query(coord::TxnQuery{txn})),
+      Call(MessageType::kRead, 2, false, false,
            coord::Query(coord::SizeQuery{std::make_shared<const coord::CommandBody>(txn)})),
       StepOf(kMessage,
-             Encode(Say::kWatch, id, coord::RequestContext(), coord::WatchRequest{"a", "z", 1}, Revision(1))) +
-          Propose(coord::DeleteRangeRequest{"a", "z", true}) + StepOf(kMessage, Encode(Say::kTaken, id, id)) +
-          Call(Say::kProgress, 2, std::vector{id}) + StepOf(kMessage, Encode(Say::kDrop, id)),
-      Call(Say::kBarrier, 2) + Call(Say::kAdmit, 3, coord::Right::kUser) + Call(Say::kMoveLeader, 4, kPeer) +
-          StepOf(kMessage, Encode(Say::kLeave, none)),
-      Call(Say::kPiece, 2, id, std::optional(coord::SnapshotFormat::kOurs)) + Call(Say::kPiece, 3, id, false) +
-          StepOf(kRelink, "") + StepOf(kMessage, Encode(Say::kView, none, coord::ClusterView())),
-      StepOf(kRemoteFrame, Encode(none, space, false, Encode(Say::kEnter), space, true, Encode(none))) +
+             Encode(MessageType::kWatch, id, coord::RequestContext(), coord::WatchRequest{"a", "z", 1}, Revision(1))) +
+          Propose(coord::DeleteRangeRequest{"a", "z", true}) + StepOf(kMessage, Encode(MessageType::kWatchAck, id, id)) +
+          Call(MessageType::kProgress, 2, std::vector{id}) + StepOf(kMessage, Encode(MessageType::kDrop, id)),
+      Call(MessageType::kBarrier, 2) + Call(MessageType::kAdmit, 3, coord::Right::kUser) + Call(MessageType::kMoveLeader, 4, kPeer) +
+          StepOf(kMessage, Encode(MessageType::kLeave, none)),
+      Call(MessageType::kPiece, 2, id, std::optional(coord::SnapshotFormat::kOurs)) + Call(MessageType::kPiece, 3, id, false) +
+          StepOf(kRelink, "") + StepOf(kMessage, Encode(MessageType::kView, none, coord::ClusterView())),
+      StepOf(kRemoteFrame, Encode(none, space, false, Encode(MessageType::kEnter), space, true, Encode(none))) +
           StepOf(kStatusFrame, "\1" + Encode(space, id)) + StepOf(kStatusFrame, "\2" + Encode(space, id, none)) +
           StepOf(kStatusFrame, "\3" + Encode(space, kPeer)) + StepOf(kReplicasFrame, "\1\1\1" + Encode(space, id))};
   seeds.push_back(CrossSpaceSeed(space, txn));
-  for (const coord::Query& query : OneOfEach<coord::Query>()) seeds.push_back(Call(Say::kRead, 2, true, false, query));
+  for (const coord::Query& query : OneOfEach<coord::Query>()) seeds.push_back(Call(MessageType::kRead, 2, true, false, query));
   for (const coord::CommandBody& body : OneOfEach<coord::CommandBody>()) seeds.push_back(Propose(body));
   coord::PutRequest put;
   put.key = "k";
@@ -245,7 +245,7 @@ Inputs ReplySeeds() {
   const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
   Inputs seeds = {'\0' + Encode(coord::Answer{3, coord::RangeAnswer{{{kv}, true, 2}, "r"}})};
   for (std::size_t query = 0; query < kQueries; ++query) {
-    seeds.push_back(static_cast<char>(query) + Encode(fleet::remote::BlankAnswer(query)));
+    seeds.push_back(static_cast<char>(query) + Encode(fleet::remote::EmptyAnswerFor(query)));
   }
   coord::CommandOutcome outcome;
   outcome.kind = coord::CommandBody(coord::TxnRequest()).index();
@@ -267,7 +267,7 @@ bool DecodesStably(std::string_view input, const Reply& blank) {
 bool RunReply(std::string_view input) {
   if (input.empty()) return false;
   const std::size_t kind = static_cast<unsigned char>(input[0]) % (kQueries + kCommands);
-  if (kind < kQueries) return DecodesStably(input.substr(1), fleet::remote::BlankAnswer(kind));
+  if (kind < kQueries) return DecodesStably(input.substr(1), fleet::remote::EmptyAnswerFor(kind));
   coord::CommandOutcome blank;
   blank.kind = kind - kQueries;
   return DecodesStably(input.substr(1), blank);

@@ -105,7 +105,7 @@ std::optional<RevisionKey> DecodeRevisionKey(std::string_view encoded) {
 
 bool SmallBuckets::AddMeta(std::string_view key, std::string_view value) {
   if (key == store::kCompactRevisionKey) compacted_ = static_cast<Revision>(Reader(value).GetOrdered64());
-  if (key == store::kTakenRevisionKey) buckets_[std::string(kLockBucket)][std::string(key)] = value;
+  if (key == store::kAllocatedRevisionKey) buckets_[std::string(kLockBucket)][std::string(key)] = value;
   if (key != coord::kAuthStateKey) return true;
   const std::optional<coord::AuthState> state = coord::DecodeAuthState(value);
   if (!state) return false;

@@ -8,7 +8,7 @@
 
 namespace quorate::server::etcd_file {
 
-Result<DatabaseLock> DatabaseLock::Take(const std::string& path) {
+Result<DatabaseLock> DatabaseLock::Acquire(const std::string& path) {
   DatabaseLock lock(open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (lock.file_ >= 0 && flock(lock.file_, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     return Status::FailedPrecondition(

@@ -14,7 +14,7 @@ namespace quorate::server::etcd_file {
 class DatabaseLock {
  public:
   // FAILED_PRECONDITION: an etcd runs on it. A file that is not there, or that cannot be locked where it is, is fine.
-  static Result<DatabaseLock> Take(const std::string& path);
+  static Result<DatabaseLock> Acquire(const std::string& path);
 
   DatabaseLock(DatabaseLock&& other) noexcept : file_(std::exchange(other.file_, -1)) {}
   DatabaseLock& operator=(DatabaseLock&& other) noexcept {

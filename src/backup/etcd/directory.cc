@@ -42,7 +42,7 @@ Result<std::unique_ptr<EtcdDirectory>> EtcdDirectory::Open(const std::string& pa
         "there is no log " + log +
         (log_directory.empty() ? ": if that etcd had a --wal-dir, name it with --etcd-wal-dir" : ""));
   }
-  Result<DatabaseLock> lock = DatabaseLock::Take(snapshots + "db");
+  Result<DatabaseLock> lock = DatabaseLock::Acquire(snapshots + "db");
   if (!lock.ok()) return lock.status();
   std::unique_ptr<EtcdDirectory> directory(new EtcdDirectory(path, *std::move(lock)));
   Result<std::unique_ptr<EtcdLog>> opened = EtcdLog::Open(log);

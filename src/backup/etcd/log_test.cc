@@ -224,7 +224,7 @@ class RequestTest : public ::testing::Test {
     EXPECT_TRUE(logged.ok()) << logged.status().message();
     return logged.ok() ? *logged : LoggedRequest();
   }
-  void AskAs(const std::string& user, std::uint64_t revision) {
+  void ResetRequest(const std::string& user, std::uint64_t revision) {
     request_.Clear();
     request_.mutable_header()->set_username(user);
     request_.mutable_header()->set_auth_revision(revision);
@@ -234,20 +234,20 @@ class RequestTest : public ::testing::Test {
 };
 
 TEST_F(RequestTest, KeysAreWrittenForWhoAsked) {
-  AskAs("ann", 5);
+  ResetRequest("ann", 5);
   request_.mutable_put()->set_key("k");
   request_.mutable_put()->set_prev_kv(true);
   const LoggedRequest put = Decode();
   EXPECT_EQ(put.command->envelope.principal, "ann");
   EXPECT_EQ(put.command->envelope.auth_revision, 5u);
   EXPECT_TRUE(std::get<coord::PutRequest>(put.command->body).prev_kv) << "she may lack the right to read it";
-  AskAs("", 0);
+  ResetRequest("", 0);
   request_.mutable_compaction()->set_revision(9);
   EXPECT_EQ(Decode().command->envelope.auth_revision, coord::kServerAuthRevision) << "etcd compacts by itself";
 }
 
 TEST_F(RequestTest, PasswordsComeAsTextOrHashed) {
-  AskAs("", 0);
+  ResetRequest("", 0);
   request_.mutable_auth_user_add()->set_name("ann");
   request_.mutable_auth_user_add()->set_password("word");
   EXPECT_EQ(std::get<coord::AddUser>(Decode().command->body).password_hash, "hash of word");
@@ -259,7 +259,7 @@ TEST_F(RequestTest, PasswordsComeAsTextOrHashed) {
 TEST_F(RequestTest, WhatChangesNothingIsNoCommandAndWhatIsUnknownIsRefused) {
   EXPECT_FALSE(DecodeRequest("", HashOf)->command) << "a leader's first entry";
   EXPECT_FALSE(DecodeRequest("\x08\x01\x12\x03PUT\x1a\x02/0\x22\x02{}", HashOf)->command) << "of the v2 store";
-  AskAs("", 0);
+  ResetRequest("", 0);
   request_.set_cluster_member_attr_set("n1");
   EXPECT_FALSE(Decode().command);
   request_.GetReflection()->MutableUnknownFields(&request_)->AddLengthDelimited(1400, "new");
@@ -267,7 +267,7 @@ TEST_F(RequestTest, WhatChangesNothingIsNoCommandAndWhatIsUnknownIsRefused) {
 }
 
 TEST_F(RequestTest, WhatLeasesHaveLeftIsNoted) {
-  AskAs("", 0);
+  ResetRequest("", 0);
   etcdserverpb::LeaseCheckpoint* lease = request_.mutable_lease_checkpoint()->add_checkpoints();
   lease->set_id(5);
   lease->set_remaining_ttl(60);

@@ -17,19 +17,19 @@ bool ParseMessage(std::string_view bytes, google::protobuf::MessageLite* message
 }
 
 // Nobody waits for what a transaction reads: it need not be read again. That its revision is there still counts.
-void LeaveOutAnswers(bool ask_for_permission, etcdserverpb::TxnRequest* txn);
-void LeaveOutAnswers(bool ask_for_permission, RepeatedPtrField<etcdserverpb::RequestOp>* operations) {
+void StripUnusedResults(bool keep_prev_kv, etcdserverpb::TxnRequest* txn);
+void StripUnusedResults(bool keep_prev_kv, RepeatedPtrField<etcdserverpb::RequestOp>* operations) {
   for (etcdserverpb::RequestOp& operation : *operations) {
     if (operation.has_request_range()) operation.mutable_request_range()->set_count_only(true);
-    if (operation.has_request_txn()) LeaveOutAnswers(ask_for_permission, operation.mutable_request_txn());
-    if (ask_for_permission) continue;  // to read the value before, which the user may lack
+    if (operation.has_request_txn()) StripUnusedResults(keep_prev_kv, operation.mutable_request_txn());
+    if (keep_prev_kv) continue;  // to read the value before, which the user may lack
     if (operation.has_request_put()) operation.mutable_request_put()->set_prev_kv(false);
     if (operation.has_request_delete_range()) operation.mutable_request_delete_range()->set_prev_kv(false);
   }
 }
-void LeaveOutAnswers(bool ask_for_permission, etcdserverpb::TxnRequest* txn) {
-  LeaveOutAnswers(ask_for_permission, txn->mutable_success());
-  LeaveOutAnswers(ask_for_permission, txn->mutable_failure());
+void StripUnusedResults(bool keep_prev_kv, etcdserverpb::TxnRequest* txn) {
+  StripUnusedResults(keep_prev_kv, txn->mutable_success());
+  StripUnusedResults(keep_prev_kv, txn->mutable_failure());
 }
 
 coord::CommandBody KeysFrom(InternalRaftRequest* request) {
@@ -42,7 +42,7 @@ coord::CommandBody KeysFrom(InternalRaftRequest* request) {
     if (!user) request->mutable_delete_range()->set_prev_kv(false);
     return frontend::etcd::FromWire(request->mutable_delete_range());
   }
-  LeaveOutAnswers(user, request->mutable_txn());
+  StripUnusedResults(user, request->mutable_txn());
   return frontend::etcd::FromWire(request->mutable_txn());
 }
 
@@ -72,15 +72,15 @@ Result<coord::CommandBody> UserChangeFrom(const InternalRaftRequest& request, co
   if (request.has_auth_user_add()) {
     const auto& add = request.auth_user_add();
     const bool none = add.options().no_password();
-    const Result<std::string> kept = none ? std::string() : HashFrom(add.password(), add.hashedpassword(), hash);
-    if (!kept.ok()) return kept.status();
-    return coord::CommandBody(coord::AddUser{add.name(), *kept, none});
+    const Result<std::string> password_hash = none ? std::string() : HashFrom(add.password(), add.hashedpassword(), hash);
+    if (!password_hash.ok()) return password_hash.status();
+    return coord::CommandBody(coord::AddUser{add.name(), *password_hash, none});
   }
   if (request.has_auth_user_change_password()) {
     const auto& change = request.auth_user_change_password();
-    const Result<std::string> kept = HashFrom(change.password(), change.hashedpassword(), hash);
-    if (!kept.ok()) return kept.status();
-    return coord::CommandBody(coord::ChangePassword{change.name(), *kept});
+    const Result<std::string> password_hash = HashFrom(change.password(), change.hashedpassword(), hash);
+    if (!password_hash.ok()) return password_hash.status();
+    return coord::CommandBody(coord::ChangePassword{change.name(), *password_hash});
   }
   if (request.has_auth_user_delete()) {
     return coord::CommandBody(coord::DeleteUser{request.auth_user_delete().name()});

@@ -173,7 +173,7 @@ Status EtcdState::ReadLocks() {
   return file_->Walk(kLockBucket, [this](std::string_view key, std::string_view value) {
     NeedLevel(coord::kLocksLevel);
     const auto is = [key](coord::LockRow kind) { return key.starts_with(static_cast<char>(kind)); };
-    if (key == store::kTakenRevisionKey) {
+    if (key == store::kAllocatedRevisionKey) {
       header_.revision = std::max(header_.revision, static_cast<Revision>(Reader(value).GetOrdered64()));
       Put(Number(Table::kMeta), std::string(key), std::string(value));
     } else if (!is(coord::LockRow::kTicket) && !is(coord::LockRow::kCalls)) {

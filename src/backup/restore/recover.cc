@@ -293,7 +293,7 @@ Result<RecoverReport> Recover(const RecoverOptions& options) {
   RETURN_IF_ERROR(Prepare(**disk, options, &report));
   const Result<std::optional<std::string>> folder = FinishRecovery(**disk);
   if (!folder.ok()) return folder.status();
-  if (*folder) report.kept_in = options.data_dir + "/" + **folder;
+  if (*folder) report.old_data_path = options.data_dir + "/" + **folder;
   return report;
 }
 

@@ -40,7 +40,7 @@ struct RecoverReport {
   std::vector<std::string> spaces_left_out;
   // What was done, unless it was a dry run.
   std::optional<RestoreReport> restored;
-  std::string kept_in;  // what the directory held
+  std::string old_data_path;  // what the directory held
 };
 
 // A process of root becomes the directory's owner for good.

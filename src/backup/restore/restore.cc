@@ -449,7 +449,7 @@ Result<OldState> FromFile(const RestoreOptions& options) {
   if (!parts->empty()) return FromParts(path, *parts, WithoutSlash(options.config.data_dir) + ".replay");
   OldState old;
   if (etcd_file::EtcdFileReader::Recognizes(path)) {
-    Result<etcd_file::DatabaseLock> lock = etcd_file::DatabaseLock::Take(path);
+    Result<etcd_file::DatabaseLock> lock = etcd_file::DatabaseLock::Acquire(path);
     if (!lock.ok()) return lock.status();
     const Result<std::shared_ptr<etcd_file::EtcdState>> state = etcd_file::EtcdState::Open(path);
     if (!state.ok()) return state.status();

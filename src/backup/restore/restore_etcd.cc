@@ -181,45 +181,45 @@ Result<Directories> Open(const RestoreOptions& options) {
 }
 
 // What clients have seen a majority has, so that any majority has all of it.
-bool HaveAll(const Directories& directories, const EtcdDirectory& taken) {
-  return taken.voters() > 0 && directories.size() > taken.voters() / 2;
+bool HaveAll(const Directories& directories, const EtcdDirectory& chosen) {
+  return chosen.voters() > 0 && directories.size() > chosen.voters() / 2;
 }
 
 }  // namespace
 
 Result<OldState> FromEtcd(const RestoreOptions& options, const std::string& scratch) {
-  const auto tell = [&options](const std::string& line) {
+  const auto log_progress = [&options](const std::string& line) {
     if (options.progress && !line.empty()) options.progress(line);
   };
   const Result<Directories> directories = Open(options);
   if (!directories.ok()) return directories.status();
   const auto longest = std::max_element(directories->begin(), directories->end(),
                                         [](const auto& a, const auto& b) { return a->end() < b->end(); });
-  EtcdDirectory& taken = **longest;
+  EtcdDirectory& chosen = **longest;
   if (directories->size() > 1) {
-    for (const auto& directory : *directories) tell(EndOf(*directory));
-    tell(taken.path() + " is taken: its log would win an election");
+    for (const auto& directory : *directories) log_progress(EndOf(*directory));
+    log_progress(chosen.path() + " is taken: its log would win an election");
   }
-  const bool whole = HaveAll(*directories, taken);
-  if (!whole && taken.voters() > 0) {
-    tell("warning: this etcd has " + std::to_string(taken.voters()) + " members; the last writes may be missing from " +
+  const bool whole = HaveAll(*directories, chosen);
+  if (!whole && chosen.voters() > 0) {
+    log_progress("warning: this etcd has " + std::to_string(chosen.voters()) + " members; the last writes may be missing from " +
          std::to_string(directories->size()) + " of their directories. Name more than half of them if you can");
   }
-  if (!taken.log().torn().empty()) tell(taken.log().torn() + ": a crash cut the log's last record; it does not count");
+  if (!chosen.log().torn().empty()) log_progress(chosen.log().torn() + ": a crash cut the log's last record; it does not count");
 
-  Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(taken.database());
+  Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(chosen.database());
   if (!state.ok()) return state.status();
-  const std::uint64_t cluster = taken.log().cluster();
+  const std::uint64_t cluster = chosen.log().cluster();
   LogReplay replay(options, *longest, *state, scratch);
-  RETURN_IF_ERROR(taken.log().Read(taken.applied(), [&](std::uint64_t index, std::string_view request) {
+  RETURN_IF_ERROR(chosen.log().Read(chosen.applied(), [&](std::uint64_t index, std::string_view request) {
     return replay.Execute(index, cluster, request);
   }));
   Result<OldState> old = replay.State();
   if (!old.ok()) return old.status();
   old->newest = whole;
   old->header.cluster = ClusterId(cluster);
-  old->header.meta.last = LogIndex(std::max<std::uint64_t>(1, taken.end().index));
-  tell(taken.database() + " ends at entry " + std::to_string(taken.applied()) + "; " +
+  old->header.meta.last = LogIndex(std::max<std::uint64_t>(1, chosen.end().index));
+  log_progress(chosen.database() + " ends at entry " + std::to_string(chosen.applied()) + "; " +
        std::to_string(replay.executed()) + " requests of the log behind it were executed");
   return old;
 }

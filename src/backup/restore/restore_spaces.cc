@@ -27,15 +27,15 @@ void PlaceAnyhow(coord::Space& space, const fleet::Nodes& nodes) {
 Result<SourceSpaceTable> ReadSpaceTable(const OldState& old) {
   SourceSpaceTable found;
   if (old.header.feature_level < coord::kSpacesLevel) return found;
-  std::set<GroupId> kept;
-  for (const OldSpace& space : old.spaces) kept.insert(space.row.group);
+  std::set<GroupId> included;
+  for (const OldSpace& space : old.spaces) included.insert(space.row.group);
   const Status walked = old.walk([&](const std::vector<replica::SnapshotRow>& rows) {
     for (const replica::SnapshotRow& row : rows) {
       if (row.table > kTableOfSpaces) return Status(StatusCode::kCancelled, "far enough");
       if (row.table < kTableOfSpaces) continue;
       if (row.key == coord::kPolicyRowKey) found.policy = coord::PolicyIn(row.value.view()).value_or(found.policy);
       const std::optional<coord::Space> space = coord::SpaceIn(row.value.view());
-      if (space && space->phase == coord::Space::Phase::kServing && !kept.contains(space->group)) {
+      if (space && space->phase == coord::Space::Phase::kServing && !included.contains(space->group)) {
         found.left_out.push_back(space->name);
       }
     }
@@ -47,12 +47,12 @@ Result<SourceSpaceTable> ReadSpaceTable(const OldState& old) {
 }
 
 std::string SomeNames(const std::vector<std::string>& names) {
-  constexpr std::size_t kShown = 20;
+  constexpr std::size_t kNamesMax = 20;
   std::string text;
-  for (std::size_t i = 0; i < std::min(names.size(), kShown); ++i) text.append(i == 0 ? "" : ", ").append(names[i]);
+  for (std::size_t i = 0; i < std::min(names.size(), kNamesMax); ++i) text.append(i == 0 ? "" : ", ").append(names[i]);
   std::ranges::replace_if(
       text, [](char c) { return c < ' ' || c > '~'; }, '?');  // they come from a file
-  return names.size() > kShown ? text + " and " + std::to_string(names.size() - kShown) + " more" : text;
+  return names.size() > kNamesMax ? text + " and " + std::to_string(names.size() - kNamesMax) + " more" : text;
 }
 
 std::vector<coord::Space> PlaceRestored(const OldState& old, const coord::PlacementPolicy& policy,

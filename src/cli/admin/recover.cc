@@ -34,7 +34,7 @@ void PrintRecoveryAsJson(const server::RecoverReport& report) {
   line.Add("spaces", report.spaces).Add("spaces_left_out", report.spaces_left_out);
   if (report.restored) {
     line.AddHex("cluster_id", report.restored->cluster.value).Add("revision", std::int64_t{report.restored->revision});
-    line.AddBytes("kept_in", report.kept_in);
+    line.AddBytes("kept_in", report.old_data_path);
   }
   PrintLine(line.Line());
 }
@@ -68,7 +68,7 @@ void PrintWhatMayBeMissing(const server::RecoverReport& report) {
 void PrintHowToGoOn(const server::RecoverReport& report, const std::string& data_dir) {
   PrintLine("It is now the only member of the new cluster " + Hex(report.restored->cluster.value) + ", at revision " +
             std::to_string(report.restored->revision) + ".");
-  PrintLine("What its directory held is in " + PastedWord(report.kept_in) + ".");
+  PrintLine("What its directory held is in " + PastedWord(report.old_data_path) + ".");
   PrintLine("Start it before any other member, with the command that it always had, or:");
   PrintLine("  " + StartCommand(report.self, data_dir, report.protocol));
   if (report.others.empty()) return;

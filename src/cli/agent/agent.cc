@@ -68,21 +68,21 @@ class Agent {
         registrar_(servers_, checks_, memory),
         proxy_(servers_, checks_,
                {plan_.node.name, plan_.default_token,
-                [this](Proxy::Answer done) { reloads_.push_back(std::move(done)); }, [this] { stops_ = true; }}),
+                [this](Proxy::ResponseCallback done) { reloads_.push_back(std::move(done)); }, [this] { stops_ = true; }}),
         listener_(reactor_, LimitsOfAgent(), nullptr, &proxy_) {}
 
   Status Run(server::ServiceManager& manager) {
     RETURN_IF_ERROR(servers_.Open(arguments_.servers, plan_.node.name));
     RETURN_IF_ERROR(Bind());
     AwaitSignal();
-    Status kept = Keep();  // before the first client, whose session needs the node
+    Status status = Reconcile();  // before the first client, whose session needs the node
     listener_.Accept();
     LogInfo("serving Consul's API on " + arguments_.listen);
     manager.Ready();
     manager.Watch(executor_);
-    for (;; kept = reloads_.empty() ? Keep() : Reload()) {
-      if (kept.code() == StatusCode::kAlreadyExists) return kept;
-      if (std::exchange(last_logged_error_, kept.message()) != kept.message() && !kept.ok()) LogWarn(last_logged_error_);
+    for (;; status = reloads_.empty() ? Reconcile() : Reload()) {
+      if (status.code() == StatusCode::kAlreadyExists) return status;
+      if (std::exchange(last_logged_error_, status.message()) != status.message() && !status.ok()) LogWarn(last_logged_error_);
       executor_.RunUntil([this] { return stops_ || !reloads_.empty(); }, kNsPerSecond);
       if (stops_) break;
     }
@@ -113,7 +113,7 @@ class Agent {
   }
 
   // Whatever is still to do.
-  Status Keep() {
+  Status Reconcile() {
     if (!presence_.joined()) {
       registrar_.Want(plan_.files);
       const Status joined = presence_.Join();
@@ -127,16 +127,16 @@ class Agent {
   }
 
   Status Reload() {
-    const std::vector<Proxy::Answer> waiting = std::exchange(reloads_, {});
+    const std::vector<Proxy::ResponseCallback> waiting = std::exchange(reloads_, {});
     const Result<std::vector<Defined>> files = ReadDefinitions(arguments_.definitions);
     if (files.ok()) {
       plan_.files = *files;
       registrar_.Want(plan_.files);
     }
     Status status =
-        files.ok() ? Keep() : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
+        files.ok() ? Reconcile() : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
     if (status.ok()) LogInfo("the files are reloaded");
-    for (const Proxy::Answer& answer : waiting) answer({.status = status.ok() ? 200 : 500, .body = status.message()});
+    for (const Proxy::ResponseCallback& respond : waiting) respond({.status = status.ok() ? 200 : 500, .body = status.message()});
     return status;
   }
 
@@ -144,7 +144,7 @@ class Agent {
   AgentPlan plan_;
   bool adopted_ = false, stops_ = false, drained_ = false;
   std::string last_logged_error_;  // that was logged last
-  std::vector<Proxy::Answer> reloads_;
+  std::vector<Proxy::ResponseCallback> reloads_;
   env::AsioExecutor& executor_;
   net::Reactor reactor_;
   boost::asio::signal_set signals_;

@@ -54,49 +54,49 @@ Status LocalChecks::Deregister(const std::string& kind, const std::string& id) {
 }
 
 void LocalChecks::Forget(const std::string& key) {
-  if (const auto told = told_.extract(key)) servers_.Cancel(told.mapped().in_flight);
+  if (const auto report = reports_.extract(key)) servers_.Cancel(report.mapped().in_flight);
   memory_.checks.erase(key);
 }
 
 void LocalChecks::ForgetOfService(const std::string& id) {
   std::vector<std::string> keys;
-  for (const auto& [key, kept] : memory_.checks) {
-    if (!id.empty() && Lower(kept.check.service_id) == Lower(id)) keys.push_back(key);
+  for (const auto& [key, stored] : memory_.checks) {
+    if (!id.empty() && Lower(stored.check.service_id) == Lower(id)) keys.push_back(key);
   }
   for (const std::string& key : keys) Forget(key);
 }
 
 void LocalChecks::Reschedule() {
   server::consul::Schedule::Checks checks;
-  for (const auto& [key, kept] : memory_.checks) checks[key] = &kept.check;
+  for (const auto& [key, stored] : memory_.checks) checks[key] = &stored.check;
   schedule_.Run(checks);
 }
 
 void LocalChecks::ReportAll() {
-  for (const auto& kept : memory_.checks) Report(kept.first);
+  for (const auto& stored : memory_.checks) Report(stored.first);
 }
 
 void LocalChecks::Report(const std::string& key) {
   const server::consul::Verdict* verdict = schedule_.VerdictOf(key);
-  Told& told = told_[key];
-  if (verdict == nullptr || told.in_flight != 0) return;
-  if (*verdict == told.verdict && net::Reactor::NowNs() - told.at_ns < kReportAgainNs) return;
-  const Memory::Kept& kept = memory_.checks.at(key);
-  told.verdict = {};  // a report that fails may have arrived
-  told.in_flight =
-      servers_.Ask(ReportOf(servers_, kept.check.id, *verdict, kept.token),
+  ReportState& report = reports_[key];
+  if (verdict == nullptr || report.in_flight != 0) return;
+  if (*verdict == report.verdict && net::Reactor::NowNs() - report.at_ns < kReportAgainNs) return;
+  const Memory::StoredCheck& stored = memory_.checks.at(key);
+  report.verdict = {};  // a report that fails may have arrived
+  report.in_flight =
+      servers_.Send(ReportOf(servers_, stored.check.id, *verdict, stored.token),
                    [this, key, sent = *verdict](const auto& reply) { OnReported(key, sent, BodyOf(reply).status()); });
 }
 
 void LocalChecks::OnReported(const std::string& key, const server::consul::Verdict& verdict, Status status) {
-  Told& told = told_.at(key);
-  told.in_flight = 0;
+  ReportState& report = reports_.at(key);
+  report.in_flight = 0;
   if (status.ok()) {
-    told = {verdict, net::Reactor::NowNs(), 0, ""};
+    report = {verdict, net::Reactor::NowNs(), 0, ""};
   } else if (SaysNoSuchCheck(status.message())) {
     status = Deregister("check", key);
   } else if (status.code() == StatusCode::kUnavailable ||
-             std::exchange(told.refusal, status.message()) == status.message()) {
+             std::exchange(report.refusal, status.message()) == status.message()) {
     return;  // that no server answers is the heartbeat's to say
   }
   if (!status.ok()) LogWarn("check " + Printable(key) + ": " + status.message());

@@ -33,7 +33,7 @@ class LocalChecks {
   void ReportAll();  // that is due; about every second
 
  private:
-  struct Told {
+  struct ReportState {
     server::consul::Verdict verdict;
     std::uint64_t at_ns = 0;
     Servers::Id in_flight = 0;
@@ -49,7 +49,7 @@ class LocalChecks {
   Servers& servers_;
   Memory& memory_;
   server::consul::Schedule schedule_;
-  std::map<std::string, Told> told_;
+  std::map<std::string, ReportState> reports_;
 };
 
 }  // namespace quorate::cli::consul

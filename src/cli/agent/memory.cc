@@ -33,21 +33,21 @@ Status Memory::Load() {
   RETURN_IF_ERROR(text.status());
   frontend::consul::Input input(saved_ = *text);
   if (input["format"].Number() != kMemoryFormat) input.root().Fail("its format is unknown");
-  for (const frontend::consul::Value& kept : input["checks"].Items()) {
+  for (const frontend::consul::Value& stored : input["checks"].Items()) {
     using coord::consul::Check;
-    const auto check = coord::consul::Unpack<Check>({Check::kKind, kept["record"].Base64()});
+    const auto check = coord::consul::Unpack<Check>({Check::kKind, stored["record"].Base64()});
     if (!check) return Status::DataLoss("a check is damaged");
-    checks[coord::consul::Lower(check->id)] = {*check, kept["token"].Base64()};
+    checks[coord::consul::Lower(check->id)] = {*check, stored["token"].Base64()};
   }
-  for (const frontend::consul::Value& kept : input["files"].Items())
-    from_files[kept["name"].Text()] = kept["token"].Base64();
+  for (const frontend::consul::Value& stored : input["files"].Items())
+    from_files[stored["name"].Text()] = stored["token"].Base64();
   return input.status("");
 }
 
 Status Memory::Save() {
   std::vector<JsonObject> of_checks, of_files;
-  for (const auto& [id, kept] : checks) {
-    of_checks.emplace_back().Add("record", Base64(Pack(kept.check).bytes)).Add("token", Base64(kept.token));
+  for (const auto& [id, stored] : checks) {
+    of_checks.emplace_back().Add("record", Base64(Pack(stored.check).bytes)).Add("token", Base64(stored.token));
   }
   for (const auto& [name, token] : from_files) of_files.emplace_back().Add("name", name).Add("token", Base64(token));
   std::string text = JsonObject().Add("format", kMemoryFormat).Add("checks", of_checks).Add("files", of_files).Line();

@@ -17,7 +17,7 @@ namespace quorate::cli::consul {
 
 class Memory {
  public:
-  struct Kept {
+  struct StoredCheck {
     coord::consul::Check check;
     std::string token;
   };
@@ -25,7 +25,7 @@ class Memory {
   Status Open(const std::string& directory, env::Executor& executor);  // once; no other agent can then
   Status Save();                                                       // durable; free if nothing has changed
 
-  std::map<std::string, Kept> checks;             // by Lower of their ids
+  std::map<std::string, StoredCheck> checks;             // by Lower of their ids
   std::map<std::string, std::string> from_files;  // the token of each "service/ID" and "check/ID"
 
  private:

@@ -25,9 +25,9 @@ Presence::Presence(env::Executor& executor, Servers& servers, coord::consul::Nod
       timer_(executor) {}
 
 Status Presence::Join() {
-  Question look = servers_.Get("catalog/node/" + frontend::consul::EscapeUrl(node_.name));
-  look.timeout_ns = beat_ns_;  // after a restart the TTL is running
-  const Result<std::string> known = BodyOf(servers_.Await(std::move(look)));
+  Question lookup = servers_.Get("catalog/node/" + frontend::consul::EscapeUrl(node_.name));
+  lookup.timeout_ns = beat_ns_;  // after a restart the TTL is running
+  const Result<std::string> known = BodyOf(servers_.Await(std::move(lookup)));
   RETURN_IF_ERROR(known.status());
   if (frontend::consul::Input(*known)["Services"]["consul"]) {
     return {StatusCode::kAlreadyExists, node_.name + " is the name of a member: give the agent another with --node"};
@@ -42,7 +42,7 @@ Status Presence::Join() {
     RETURN_IF_ERROR(BodyOf(servers_.Await(step)).status());
   }
   LogInfo("registered as the node " + node_.name + " at " + node_.address);
-  joined_ = heard_ = true;
+  joined_ = last_heartbeat_ok_ = true;
   BeatLater();
   return Status::Ok();
 }
@@ -55,13 +55,13 @@ Question Presence::Heartbeat() const {
 }
 
 void Presence::BeatLater() {
-  timer_.Set(heard_ ? beat_ns_ : beat_ns_ / kBeatsPerTtl,
-             [this] { servers_.Ask(Heartbeat(), [this](const auto& reply) { OnBeat(BodyOf(reply).status()); }); });
+  timer_.Set(last_heartbeat_ok_ ? beat_ns_ : beat_ns_ / kBeatsPerTtl,
+             [this] { servers_.Send(Heartbeat(), [this](const auto& reply) { OnBeat(BodyOf(reply).status()); }); });
 }
 
 void Presence::OnBeat(const Status& status) {
-  if (std::exchange(heard_, status.ok()) != status.ok()) {
-    heard_ ? LogInfo("the servers hear this agent again")
+  if (std::exchange(last_heartbeat_ok_, status.ok()) != status.ok()) {
+    last_heartbeat_ok_ ? LogInfo("the servers hear this agent again")
            : LogWarn("no server takes the heartbeat: " + status.message());
   }
   joined_ = !SaysNoSuchCheck(status.message());

@@ -30,7 +30,7 @@ class Presence {
   Servers& servers_;
   const coord::consul::Node node_;
   const std::uint64_t ttl_ns_, beat_ns_;
-  bool joined_ = false, heard_ = true;
+  bool joined_ = false, last_heartbeat_ok_ = true;
   env::ScopedTimer timer_;
 };
 

@@ -41,9 +41,9 @@ std::string TokenOf(const net::HttpRequest& request, const std::string& otherwis
   constexpr std::string_view kBearer = "bearer ";
   if (const auto token = ParameterOf(request, "token"); token && !token->empty()) return *token;
   if (const auto* token = net::FindHeader(request.headers, "x-consul-token"); token && !token->empty()) return *token;
-  const std::string* shown = net::FindHeader(request.headers, "authorization");
-  if (shown == nullptr || !net::LowerCase(*shown).starts_with(kBearer)) return otherwise;
-  return std::string(Trim(std::string_view(*shown).substr(kBearer.size())));
+  const std::string* authorization = net::FindHeader(request.headers, "authorization");
+  if (authorization == nullptr || !net::LowerCase(*authorization).starts_with(kBearer)) return otherwise;
+  return std::string(Trim(std::string_view(*authorization).substr(kBearer.size())));
 }
 
 net::HttpResponse Homeward(Result<net::HttpReply> reply) {
@@ -85,11 +85,11 @@ Question Proxy::Onward(net::HttpRequest request) const {
 
 std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
   if (request.method != "GET") return nullptr;
-  const auto answer = [&exchange](Result<net::HttpReply> reply) { exchange.Respond(Homeward(std::move(reply))); };
-  return std::make_unique<PassedOnRead>(servers_, servers_.Ask(Onward(request), answer));
+  const auto respond = [&exchange](Result<net::HttpReply> reply) { exchange.Respond(Homeward(std::move(reply))); };
+  return std::make_unique<PassedOnRead>(servers_, servers_.Send(Onward(request), respond));
 }
 
-void Proxy::Handle(const net::HttpRequest& request, Answer done) {
+void Proxy::Handle(const net::HttpRequest& request, ResponseCallback done) {
   const std::string put = request.method == "PUT" ? PathOf(request) : "";
   if (put.starts_with("/v1/agent/token/")) {
     return done({.status = 400, .body = "quorate agent has its tokens from --token-file and --default-token-file"});
@@ -100,12 +100,12 @@ void Proxy::Handle(const net::HttpRequest& request, Answer done) {
     question.request.body = JsonObject().Add("Node", host_.node).Line();
   }
   const auto ours = put.starts_with("/v1/agent/") ? std::optional(request) : std::nullopt;
-  servers_.Ask(std::move(question), [this, ours, done = std::move(done)](Result<net::HttpReply> reply) {
+  servers_.Send(std::move(question), [this, ours, done = std::move(done)](Result<net::HttpReply> reply) {
     const bool accepted = ours && reply.ok() && reply->status == 200;
     if (accepted && PathOf(*ours) == "/v1/agent/reload")
       return host_.reload(done);  // The member has only authorized it.
-    const Status taken = accepted ? OnAccepted(*ours) : Status::Ok();
-    done(taken.ok() ? Homeward(std::move(reply)) : net::HttpResponse{.status = 500, .body = taken.message()});
+    const Status status = accepted ? OnAccepted(*ours) : Status::Ok();
+    done(status.ok() ? Homeward(std::move(reply)) : net::HttpResponse{.status = 500, .body = status.message()});
   });
 }
 

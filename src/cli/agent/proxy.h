@@ -16,11 +16,11 @@ namespace quorate::cli::consul {
 
 class Proxy final : public net::HttpService {
  public:
-  using Answer = std::function<void(net::HttpResponse)>;
+  using ResponseCallback = std::function<void(net::HttpResponse)>;
   struct Host {
     std::string node;
     std::string default_token;           // for requests that have none
-    std::function<void(Answer)> reload;  // the files
+    std::function<void(ResponseCallback)> reload;  // the files
     std::function<void()> left;          // the node is deregistered
   };
 
@@ -28,7 +28,7 @@ class Proxy final : public net::HttpService {
 
   // A read ends with its client; a write is seen through, so that no registration is missed.
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
-  void Handle(const net::HttpRequest& request, Answer done) override;
+  void Handle(const net::HttpRequest& request, ResponseCallback done) override;
 
  private:
   Question Onward(net::HttpRequest request) const;

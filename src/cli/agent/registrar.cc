@@ -45,10 +45,10 @@ Status Registrar::Apply() {
 }
 
 Status Registrar::Register(const Defined& defined) {
-  const Status taken =
+  const Status status =
       BodyOf(servers_.Await(servers_.Put("agent/" + defined.kind + "/register", defined.body, defined.token))).status();
-  if (taken.ok()) return checks_.Register(defined, false);
-  return {taken.code(), Printable(defined.file + ": " + defined.kind + " " + defined.id) + ": " + taken.message()};
+  if (status.ok()) return checks_.Register(defined, false);
+  return {status.code(), Printable(defined.file + ": " + defined.kind + " " + defined.id) + ": " + status.message()};
 }
 
 Status Registrar::Withdraw(const std::string& name) {
@@ -78,8 +78,8 @@ Status Registrar::Adopt(const std::string& node, const std::vector<Defined>& inh
     } else if (check.type == "http" || check.type == "tcp" || check.type == "grpc" || check.type == "script" ||
                check.type == "docker") {
       const std::string why = "The agent has no definition of this check: register it again";
-      const Status told = BodyOf(servers_.Await(ReportOf(servers_, id, {coord::consul::kCritical, why}))).status();
-      LogWarn("check " + Printable(id) + ": " + why + (told.ok() ? "" : ". It keeps its status: " + told.message()));
+      const Status reported = BodyOf(servers_.Await(ReportOf(servers_, id, {coord::consul::kCritical, why}))).status();
+      LogWarn("check " + Printable(id) + ": " + why + (reported.ok() ? "" : ". It keeps its status: " + reported.message()));
     }
   }
   return Status::Ok();

@@ -60,45 +60,45 @@ class Contender final : public net::ClientCallHandler {
     etcdserverpb::LeaseGrantRequest request;
     request.set_ttl(
         static_cast<std::int64_t>(arena_.options.warmup_seconds + arena_.options.seconds + kLeaseSpareSeconds));
-    Ask(client::path::kLeaseGrant, request, &Contender::OnLease);
+    CallWithRetry(client::path::kLeaseGrant, request, &Contender::OnLease);
   }
 
  private:
   using Then = void (Contender::*)();
 
   void OnLease() {
-    lease_ = Answer<etcdserverpb::LeaseGrantResponse>().id();
+    lease_ = ParseResponse<etcdserverpb::LeaseGrantResponse>().id();
     ++arena_.leases;
-    Take();
+    Acquire();
   }
 
-  void Take() {
+  void Acquire() {
     if (arena_.ending) return Leave();
     lock_ = arena_.random() % arena_.locks.size();
-    asked_ns_ = net::Reactor::NowNs();
+    acquire_start_ns_ = net::Reactor::NowNs();
     if (arena_.options.v3lock) {
       v3lockpb::LockRequest request;
       request.set_name(name());
       request.set_lease(lease_);
-      return Ask("/v3lockpb.Lock/Lock", request, &Contender::OnGrant);
+      return CallWithRetry("/v3lockpb.Lock/Lock", request, &Contender::OnGrant);
     }
     v1::AcquireRequest request;
     request.set_name(name());
     request.set_session(lease_);
     request.set_call(++call_);
-    Ask(client::path::kLocksAcquire, request, &Contender::OnGrant);
+    CallWithRetry(client::path::kLocksAcquire, request, &Contender::OnGrant);
   }
 
   void OnGrant() {
     LockArena::Seen& lock = arena_.locks[lock_];
     if (++lock.holders > 1) ++arena_.report.two_holders;
     if (!arena_.options.v3lock) {
-      const auto answer = Answer<v1::TicketResponse>();
-      ticket_ = answer.ticket().ticket();
-      if (answer.ticket().token() <= lock.token) ++arena_.report.old_tokens;
-      lock.token = answer.ticket().token();
+      const auto response = ParseResponse<v1::TicketResponse>();
+      ticket_ = response.ticket().ticket();
+      if (response.ticket().token() <= lock.token) ++arena_.report.old_tokens;
+      lock.token = response.ticket().token();
     }
-    if (arena_.measuring) arena_.waits.Record(arena_.progress_ns - asked_ns_);
+    if (arena_.measuring) arena_.waits.Record(arena_.progress_ns - acquire_start_ns_);
     if (arena_.options.hold_seconds == 0 || arena_.ending) return Release();
     After(arena_.options.hold_seconds, &Contender::Release);
   }
@@ -107,25 +107,25 @@ class Contender final : public net::ClientCallHandler {
     --arena_.locks[lock_].holders;
     if (arena_.options.v3lock) {
       v3lockpb::UnlockRequest request;
-      request.set_key(Answer<v3lockpb::LockResponse>().key());
-      return Ask("/v3lockpb.Lock/Unlock", request, &Contender::Take);
+      request.set_key(ParseResponse<v3lockpb::LockResponse>().key());
+      return CallWithRetry("/v3lockpb.Lock/Unlock", request, &Contender::Acquire);
     }
     v1::TicketRequest request;
     request.set_name(name());
     request.set_session(lease_);
     request.set_ticket(ticket_);
-    Ask(client::path::kLocksRelease, request, &Contender::Take);
+    CallWithRetry(client::path::kLocksRelease, request, &Contender::Acquire);
   }
 
   void Leave() {
     etcdserverpb::LeaseRevokeRequest request;
     request.set_id(lease_);
-    Ask(client::path::kLeaseRevoke, request, &Contender::OnLeft);
+    CallWithRetry(client::path::kLeaseRevoke, request, &Contender::OnLeft);
   }
   void OnLeft() { --arena_.leases; }
 
   // Until some member answers it.
-  void Ask(std::string_view path, const google::protobuf::MessageLite& request, Then then) {
+  void CallWithRetry(std::string_view path, const google::protobuf::MessageLite& request, Then then) {
     path_ = path;
     request_ = request.SerializeAsString();
     then_ = then;
@@ -134,7 +134,7 @@ class Contender final : public net::ClientCallHandler {
   void Send() {
     if (link_->Unary(path_, request_, this, 0) == nullptr) After(kRepeatAfterSeconds, &Contender::Send);
   }
-  void OnMessage(std::string_view message) override { answer_ = message; }
+  void OnMessage(std::string_view message) override { response_ = message; }
   void OnDone(const net::CallEnd& end) override {
     const StatusCode code = end.status.code();
     if (end.status.ok() || (code == StatusCode::kNotFound && then_ == &Contender::OnLeft)) {
@@ -155,9 +155,9 @@ class Contender final : public net::ClientCallHandler {
     });
   }
   template <class Response>
-  Response Answer() {
+  Response ParseResponse() {
     Response response;
-    if (!response.ParseFromString(answer_)) arena_.failure = Status::Internal("an answer cannot be read");
+    if (!response.ParseFromString(response_)) arena_.failure = Status::Internal("an answer cannot be read");
     return response;
   }
   std::string name() const { return arena_.prefix + std::to_string(lock_); }
@@ -169,10 +169,10 @@ class Contender final : public net::ClientCallHandler {
   std::uint64_t call_ = 0;
   std::size_t lock_ = 0;
   std::uint64_t ticket_ = 0;
-  std::uint64_t asked_ns_ = 0;
+  std::uint64_t acquire_start_ns_ = 0;
   std::string_view path_;
   std::string request_;
-  std::string answer_;
+  std::string response_;
   Then then_ = nullptr;
 };
 

@@ -33,7 +33,7 @@ std::string NameOf(client::EtcdClient& client, std::uint64_t leader) {
 }
 
 // `arguments` name one endpoint.
-Word Ask(const ConnectionArguments& arguments) {
+Word ProbeEndpoint(const ConnectionArguments& arguments) {
   const Result<std::vector<client::Endpoint>> endpoint = Endpoints(arguments);
   Word word;
   word.endpoint = endpoint.ok() ? endpoint->front().ToString() : arguments.endpoints;
@@ -81,10 +81,10 @@ std::string Advice(const std::vector<Word>& words) {
 
 }  // namespace
 
-std::string ReportOnMembers(const std::vector<ConnectionArguments>& asked) {
-  std::vector<std::future<Word>> answers;
+std::string ReportOnMembers(const std::vector<ConnectionArguments>& connections) {
+  std::vector<std::future<Word>> pending_probes;
   std::set<std::string> seen;
-  for (const ConnectionArguments& arguments : asked) {
+  for (const ConnectionArguments& arguments : connections) {
     const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments);
     if (!endpoints.ok()) continue;
     for (const client::Endpoint& endpoint : *endpoints) {
@@ -92,13 +92,13 @@ std::string ReportOnMembers(const std::vector<ConnectionArguments>& asked) {
       ConnectionArguments one = arguments;
       one.endpoints = endpoint.Url();
       one.timeout_seconds = kProbeTimeoutSeconds;
-      answers.push_back(std::async(std::launch::async, Ask, std::move(one)));
+      pending_probes.push_back(std::async(std::launch::async, ProbeEndpoint, std::move(one)));
     }
   }
   std::vector<Word> words;
   std::string report;
-  for (std::future<Word>& answer : answers) {
-    words.push_back(answer.get());
+  for (std::future<Word>& pending : pending_probes) {
+    words.push_back(pending.get());
     report += "  " + words.back().endpoint + " " + words.back().text + "\n";
   }
   return report + Advice(words) + "\n";

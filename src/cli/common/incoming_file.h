@@ -20,7 +20,7 @@ class IncomingFile {
   ~IncomingFile() {
     if (file_ == nullptr) return;
     file_ = nullptr;
-    if (!kept_ && !disk_->Remove(part_).ok()) std::fprintf(stderr, "%s is left behind\n", part_.c_str());
+    if (!committed_ && !disk_->Remove(part_).ok()) std::fprintf(stderr, "%s is left behind\n", part_.c_str());
   }
   IncomingFile(const IncomingFile&) = delete;
   IncomingFile& operator=(const IncomingFile&) = delete;
@@ -39,10 +39,10 @@ class IncomingFile {
     offset_ += bytes.size();
     return file_->Write(offset_ - bytes.size(), bytes);
   }
-  Status Keep() {
+  Status Commit() {
     RETURN_IF_ERROR(file_->Sync());
     RETURN_IF_ERROR(disk_->Rename(part_, place_.name));
-    kept_ = true;
+    committed_ = true;
     return disk_->SyncDirectory("");
   }
 
@@ -64,7 +64,7 @@ class IncomingFile {
   std::unique_ptr<env::PosixDisk> disk_;
   std::unique_ptr<env::File> file_;
   std::uint64_t offset_ = 0;
-  bool kept_ = false;
+  bool committed_ = false;
 };
 
 }  // namespace quorate::cli

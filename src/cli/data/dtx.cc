@@ -85,7 +85,7 @@ int List(const DtxArguments& arguments) {
   return intents_exit;
 }
 
-int Show(const DtxArguments& arguments) {
+int ShowTransaction(const DtxArguments& arguments) {
   if (!txn::MadeAtMs(arguments.id)) return FailToRun("dtx show", "\"" + arguments.id + "\" is no transaction's id");
   const Result<Ledger> open = Open(arguments);
   if (!open.ok()) return FailToRun("dtx show", open.status().message());
@@ -150,7 +150,7 @@ void AddDtx(CLI::App& app, Action* action) {
   CLI::App* const ls = add("ls", "Those that are open, and the keys that they hold since when.",
                            [arguments] { return List(*arguments); });
   ls->add_flag("--all", arguments->all, "also those that are decided");
-  CLI::App* const show = add("show", "What became of one with databases.", [arguments] { return Show(*arguments); });
+  CLI::App* const show = add("show", "What became of one with databases.", [arguments] { return ShowTransaction(*arguments); });
   show->add_option("ID", arguments->id, "the transaction")->required();
   CLI::App* const resolve = add("resolve", "Decide where nobody else can; recorded with who and why.",
                                 [arguments] { return Resolve(*arguments); });

@@ -41,7 +41,7 @@ void ReachOut(const std::string& own, client::StoreAccess* store, dtx::Steps* st
   store->options.user.clear();
 }
 
-int TellEnd(const std::string& id, int exit, bool json) {
+int PrintTransactionOutcome(const std::string& id, int exit, bool json) {
   const bool known = exit != kExitNotKnown;
   const bool committed = exit == kExitGood;
   if (json) {
@@ -54,7 +54,7 @@ int TellEnd(const std::string& id, int exit, bool json) {
   return exit;
 }
 
-void TellRead(const v1::PartResponse& part, bool json) {
+void PrintReadResults(const v1::PartResponse& part, bool json) {
   if (part.responses_lost()) std::fprintf(stderr, "%s: what was read is too much to tell\n", part.space().c_str());
   for (const etcdserverpb::ResponseOp& response : part.responses()) {
     for (const mvccpb::KeyValue& kv : response.response_range().kvs()) {
@@ -70,17 +70,17 @@ int CarryOut(client::SpaceSteps& spaces, const RunArguments& arguments) {
   const std::string id = arguments.id.empty() ? txn::MakeTransactionId(dtx::WallMs(), dtx::Random()) : arguments.id;
   if (!arguments.json) PrintLine("transaction " + Printable(id));
   std::fflush(stdout);
-  const Result<v1::RunResponse> answer = spaces.Run(id, arguments.commit == "classic");
-  if (!answer.ok()) {
-    const int exit = Fail("dtx run", answer.status());
-    if (spaces.may_have_run()) return TellEnd(id, kExitNotKnown, arguments.json);
+  const Result<v1::RunResponse> response = spaces.Run(id, arguments.commit == "classic");
+  if (!response.ok()) {
+    const int exit = Fail("dtx run", response.status());
+    if (spaces.may_have_run()) return PrintTransactionOutcome(id, kExitNotKnown, arguments.json);
     // Under an id that others may have used, something may have changed all the same.
-    return exit == kExitRefused && arguments.id.empty() ? TellEnd(id, exit, arguments.json) : kExitCouldNotRun;
+    return exit == kExitRefused && arguments.id.empty() ? PrintTransactionOutcome(id, exit, arguments.json) : kExitCouldNotRun;
   }
-  if (answer->repeated()) std::fputs("it was decided before\n", stderr);
-  if (!answer->succeeded()) std::fputs("a compare does not hold\n", stderr);
-  for (const v1::PartResponse& part : answer->parts()) TellRead(part, arguments.json);
-  return TellEnd(id, answer->succeeded() ? kExitGood : kExitRefused, arguments.json);
+  if (response->repeated()) std::fputs("it was decided before\n", stderr);
+  if (!response->succeeded()) std::fputs("a compare does not hold\n", stderr);
+  for (const v1::PartResponse& part : response->parts()) PrintReadResults(part, arguments.json);
+  return PrintTransactionOutcome(id, response->succeeded() ? kExitGood : kExitRefused, arguments.json);
 }
 
 void PrintIntentLocks(const v1::HeldPart& part, bool json) {
@@ -123,14 +123,14 @@ int RunInSpaces(RunArguments arguments) {
 
 int ListIntentLocks(client::EtcdClient& store, bool json) {
   v1::ListHeldResponse response;
-  const Status asked = store.Invoke(client::path::kTransactionsListHeld, v1::ListHeldRequest(), &response,
+  const Status status = store.Invoke(client::path::kTransactionsListHeld, v1::ListHeldRequest(), &response,
                                     client::EtcdClient::Effect::kRead);
-  if (asked.code() == StatusCode::kUnimplemented) return kExitGood;  // a store without spaces
-  if (asked.code() == StatusCode::kPermissionDenied) {
+  if (status.code() == StatusCode::kUnimplemented) return kExitGood;  // a store without spaces
+  if (status.code() == StatusCode::kPermissionDenied) {
     std::fputs("what transactions hold in spaces is shown to root only\n", stderr);
     return kExitGood;
   }
-  if (!asked.ok()) return Fail("dtx ls", asked);
+  if (!status.ok()) return Fail("dtx ls", status);
   for (const v1::HeldPart& part : response.parts()) PrintIntentLocks(part, json);
   for (const std::string& space : response.unheard()) std::fprintf(stderr, "%s did not say what it holds\n", space.c_str());
   return response.unheard().empty() ? kExitGood : kExitRefused;

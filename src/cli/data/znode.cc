@@ -41,14 +41,14 @@ Status Verdict(std::string_view path, Code code) {
           Printable(path) + ": " + why};
 }
 
-Result<std::string> BodyOf(const std::string& path, Result<Client::Answer> answer) {
-  RETURN_IF_ERROR(answer.status());
-  RETURN_IF_ERROR(Verdict(path, answer->code));
-  return std::move(answer->body);
+Result<std::string> BodyOf(const std::string& path, Result<Client::Reply> reply) {
+  RETURN_IF_ERROR(reply.status());
+  RETURN_IF_ERROR(Verdict(path, reply->code));
+  return std::move(reply->body);
 }
 
 Result<std::string> ReadZnode(Client& client, Op op, const std::string& path) {
-  client.Ask(op).Buffer(path).Bool(false);
+  client.BeginRequest(op).Buffer(path).Bool(false);
   return BodyOf(path, client.Next());
 }
 
@@ -69,8 +69,8 @@ Status ListZnodes(const ZnodeArguments& arguments, Client& client) {
     left.pop_back();
     const bool top = path == arguments.path;
     if (!top) {
-      const std::string_view shown = arguments.recursive ? std::string_view(path) : coord::LastPartOf(path);
-      PrintLine(arguments.json ? JsonObject().AddBytes("path", path).Line() : Printable(shown));
+      const std::string_view display_name = arguments.recursive ? std::string_view(path) : coord::LastPartOf(path);
+      PrintLine(arguments.json ? JsonObject().AddBytes("path", path).Line() : Printable(display_name));
       if (!arguments.recursive) continue;
     }
     const Result<std::string> body = ReadZnode(client, Op::kGetChildren, path);
@@ -131,8 +131,8 @@ Status StatZnode(const ZnodeArguments& arguments, Client& client) {
 }
 
 // As a multi, with the tokens first.
-void AskToWrite(const ZnodeArguments& arguments, Op op, const std::string& data, Client& client) {
-  JuteWriter out = client.Ask(Op::kMulti);
+void QueueWriteRequest(const ZnodeArguments& arguments, Op op, const std::string& data, Client& client) {
+  JuteWriter out = client.BeginRequest(Op::kMulti);
   for (const std::int64_t token : arguments.tokens) {
     out.PartOfMulti(Op::kCheck)
         .Buffer(coord::ChildOf("/", coord::kFenceZnodePrefix) + std::to_string(token))
@@ -149,11 +149,11 @@ void AskToWrite(const ZnodeArguments& arguments, Op op, const std::string& data,
 }
 
 Status WriteZnode(const ZnodeArguments& arguments, Op op, const std::string& data, Client& client) {
-  AskToWrite(arguments, op, data, client);
-  const Result<Client::Answer> answer = client.Next();
-  if (!answer.ok()) return Status::Unavailable(answer.status().message() + "; the write may or may not have happened");
-  RETURN_IF_ERROR(Verdict(arguments.path, answer->code));
-  JuteReader in(answer->body);
+  QueueWriteRequest(arguments, op, data, client);
+  const Result<Client::Reply> reply = client.Next();
+  if (!reply.ok()) return Status::Unavailable(reply.status().message() + "; the write may or may not have happened");
+  RETURN_IF_ERROR(Verdict(arguments.path, reply->code));
+  JuteReader in(reply->body);
   const auto next = [&in] { return in.NextOfMulti() == Op::kError ? static_cast<Code>(in.Int()) : Code::kOk; };
   for (const std::int64_t token : arguments.tokens) {
     if (next() != Code::kOk) return Status::FailedPrecondition("token " + std::to_string(token) + " holds no lock");
@@ -174,7 +174,7 @@ Status WatchZnodes(const ZnodeArguments& arguments, Client& client) {
   RETURN_IF_ERROR(BodyOf(arguments.path, client.AddWatch(arguments.path, arguments.recursive)).status());
   CatchInterrupts();
   std::fprintf(stderr, "watching %s\n", Printable(arguments.path).c_str());
-  for (std::uint64_t shown = 0; Interrupted() == 0; std::fflush(stdout)) {
+  for (std::uint64_t printed = 0; Interrupted() == 0; std::fflush(stdout)) {
     const Result<std::vector<Client::Event>> events = client.Events();
     RETURN_IF_ERROR(events.status());
     for (const Client::Event& event : *events) {
@@ -182,7 +182,7 @@ Status WatchZnodes(const ZnodeArguments& arguments, Client& client) {
       const std::string change = kChanges.at(event.type - 1);
       PrintLine(arguments.json ? JsonObject().Add("event", change).AddBytes("path", event.path).Line()
                                : change + " " + Printable(event.path));
-      if (++shown == arguments.count) return Status::Ok();
+      if (++printed == arguments.count) return Status::Ok();
     }
   }
   return Status::Ok();
@@ -192,7 +192,7 @@ Status DoVerb(const ZnodeArguments& arguments, const std::string& data, Client& 
   if (arguments.verb == "create") return WriteZnode(arguments, Op::kCreate, data, client);
   if (arguments.verb == "set") return WriteZnode(arguments, Op::kSetData, data, client);
   if (arguments.verb == "rm") return WriteZnode(arguments, Op::kDelete, data, client);
-  client.Ask(Op::kSync).Buffer(arguments.path);
+  client.BeginRequest(Op::kSync).Buffer(arguments.path);
   RETURN_IF_ERROR(BodyOf(arguments.path, client.Next()).status());
   if (arguments.verb == "ls") return ListZnodes(arguments, client);
   if (arguments.verb == "get") return GetZnode(arguments, client);

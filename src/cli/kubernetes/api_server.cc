@@ -74,7 +74,7 @@ Result<ApiServer> ApiServer::Open(const std::string& account, const PodNames& na
   return api;
 }
 
-Result<std::string> ApiServer::Ask(const std::string& method, const std::string& path, const std::string& body) const {
+Result<std::string> ApiServer::SendRequest(const std::string& method, const std::string& path, const std::string& body) const {
   const Result<std::string> token = WordInFile(token_file_);
   if (!token.ok()) return token.status();
   const std::string host = env::HostPort{endpoint_.host, endpoint_.port}.ToString();
@@ -84,13 +84,13 @@ Result<std::string> ApiServer::Ask(const std::string& method, const std::string&
   if (!body.empty()) {
     request += "Content-Type: application/merge-patch+json\r\nContent-Length: " + std::to_string(body.size()) + "\r\n";
   }
-  const Result<std::string> answer = HttpAsk(endpoint_, request + "\r\n" + body);
+  const Result<std::string> response = HttpAsk(endpoint_, request + "\r\n" + body);
   const std::string who = "the API server at " + host;
-  if (!answer.ok()) return Status::Unavailable(who + ": " + answer.status().message());
-  const std::size_t gap = answer->find("\r\n\r\n");
+  if (!response.ok()) return Status::Unavailable(who + ": " + response.status().message());
+  const std::size_t gap = response->find("\r\n\r\n");
   if (gap == std::string::npos) return Status::Unavailable(who + ": half an answer");
-  const std::string code = answer->substr(answer->find(' ') + 1, 3);
-  std::string content = answer->substr(gap + 4);
+  const std::string code = response->substr(response->find(' ') + 1, 3);
+  std::string content = response->substr(gap + 4);
   ObjectFields fields = FieldsIn(content);
   if (code != "200") {
     return Status(code == "409" ? StatusCode::kAborted : StatusCode::kUnavailable,
@@ -102,16 +102,16 @@ Result<std::string> ApiServer::Ask(const std::string& method, const std::string&
 }
 
 Result<Scale> ApiServer::ReadScale() const {
-  const Result<std::string> answer = Ask("GET", scale_path_);
-  if (!answer.ok()) return answer.status();
-  ObjectFields fields = FieldsIn(*answer);
+  const Result<std::string> response = SendRequest("GET", scale_path_);
+  if (!response.ok()) return response.status();
+  ObjectFields fields = FieldsIn(*response);
   return Scale{ReplicasIn(fields["spec"]), ReplicasIn(fields["status"])};
 }
 
 Result<Record> ApiServer::ReadRecord() const {
-  const Result<std::string> answer = Ask("GET", record_path_);
-  if (!answer.ok()) return answer.status();
-  ObjectFields fields = FieldsIn(*answer);
+  const Result<std::string> response = SendRequest("GET", record_path_);
+  if (!response.ok()) return response.status();
+  ObjectFields fields = FieldsIn(*response);
   Result<Record> record = DecodeRecord(FieldsIn(fields["data"]), names_);
   if (record.ok()) record->version = FieldsIn(fields["metadata"])["resourceVersion"];
   return record;
@@ -126,7 +126,7 @@ Status ApiServer::Change(const Record& before, const Record& after) const {
   for (const auto& [key, value] : values)
     data.append(data.empty() ? "" : ",").append(JsonString(key)).append(":").append(value);
   const std::string metadata = JsonObject().Add("resourceVersion", before.version).Line();
-  return Ask("PATCH", record_path_, R"({"metadata":)" + metadata + R"(,"data":{)" + data + "}}").status();
+  return SendRequest("PATCH", record_path_, R"({"metadata":)" + metadata + R"(,"data":{)" + data + "}}").status();
 }
 
 }  // namespace quorate::cli::kubernetes

@@ -30,7 +30,7 @@ class ApiServer {
   Status Change(const Record& before, const Record& after) const;
 
  private:
-  Result<std::string> Ask(const std::string& method, const std::string& path, const std::string& body = {}) const;
+  Result<std::string> SendRequest(const std::string& method, const std::string& path, const std::string& body = {}) const;
 
   client::Endpoint endpoint_;
   PodNames names_;

@@ -20,7 +20,7 @@ std::uint64_t UnusedId() {
 }
 
 // Sets aside what the record says is over, and takes up what it says has begun.
-Status FollowRecord(Pod& pod, const Record& record) {
+Status ReconcileVolume(Pod& pod, const Record& record) {
   const Result<Owner> owner = pod.volume.OwnerOf(Volume::kMember);
   if (!owner.ok()) return owner.status();
   if (record.replaces.contains(owner->cluster)) {
@@ -38,7 +38,7 @@ Status FollowRecord(Pod& pod, const Record& record) {
   if (!next.ok()) return next.status();
   const auto entry = record.pods.find(pod.names.own());
   const bool recorded = entry != record.pods.end() && entry->second == next->member && record.cluster == next->cluster;
-  return recorded ? pod.volume.TakeNext() : Status::Ok();
+  return recorded ? pod.volume.ActivateNext() : Status::Ok();
 }
 
 Status FoundCluster(Pod& pod, const Record& record) {
@@ -66,10 +66,10 @@ Status FoundCluster(Pod& pod, const Record& record) {
   founded.pods[0] = next->member;
   RETURN_IF_ERROR(pod.api.Change(record, founded));
   LogInfo(pod.config.name + " founds cluster " + Hex(founded.cluster.value));
-  return pod.volume.TakeNext();
+  return pod.volume.ActivateNext();
 }
 
-Status AskForPlace(const Pod& pod, const Record& record, ReplicaId id) {
+Status RequestMembership(const Pod& pod, const Record& record, ReplicaId id) {
   Record asking = record;
   asking.pods[pod.names.own()] = id;
   RETURN_IF_ERROR(pod.api.Change(record, asking));
@@ -79,7 +79,7 @@ Status AskForPlace(const Pod& pod, const Record& record, ReplicaId id) {
       " to take it in. If most volumes are lost there is no leader: restore a backup (docs/kubernetes.md)");
 }
 
-Status TakePlace(Pod& pod, const Record& record, ReplicaId id) {
+Status JoinCluster(Pod& pod, const Record& record, ReplicaId id) {
   server::ServeConfig config = pod.config;
   config.cluster = record.cluster;
   config.self = id;
@@ -90,14 +90,14 @@ Status TakePlace(Pod& pod, const Record& record, ReplicaId id) {
   }
   RETURN_IF_ERROR(pod.volume.MakeNext(std::move(config)));
   LogInfo(pod.config.name + " joins cluster " + Hex(record.cluster.value) + " as member " + Hex(id.value));
-  return pod.volume.TakeNext();
+  return pod.volume.ActivateNext();
 }
 
 // Ok: the volume has a member now.
 Status SeekPlace(Pod& pod, const Record& record, ReplicaId* id) {
   if (!record.cluster && pod.names.own() == 0) return FoundCluster(pod, record);
   if (record.removed.contains(*id)) *id = ReplicaId(UnusedId());
-  return record.cluster && record.members.contains(*id) ? TakePlace(pod, record, *id) : AskForPlace(pod, record, *id);
+  return record.cluster && record.members.contains(*id) ? JoinCluster(pod, record, *id) : RequestMembership(pod, record, *id);
 }
 
 Result<std::string> NewestBackup(const std::string& from) {
@@ -122,9 +122,9 @@ Status CheckScaledToZero(const Pod& pod) {
 
 Status Arrive(Pod& pod, Termination& termination) {
   ReplicaId id(UnusedId());
-  for (Hindrance hindrance; !termination.asked(); termination.Pause(kArrivalPause)) {
+  for (Hindrance hindrance; !termination.requested(); termination.Pause(kArrivalPause)) {
     const Result<Record> record = pod.api.ReadRecord();
-    if (record.ok()) RETURN_IF_ERROR(FollowRecord(pod, *record));
+    if (record.ok()) RETURN_IF_ERROR(ReconcileVolume(pod, *record));
     const Result<Owner> owner = pod.volume.OwnerOf(Volume::kMember);
     if (!owner.ok() || owner->member) return owner.status();
     const Status placed = record.ok() ? SeekPlace(pod, *record, &id) : record.status();
@@ -167,7 +167,7 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
   RETURN_IF_ERROR(CheckScaledToZero(pod));  // that took its time
   RETURN_IF_ERROR(pod.api.Change(*record, restored));
   RETURN_IF_ERROR(pod.volume.SetAside("cluster-" + Hex(before.value)));
-  RETURN_IF_ERROR(pod.volume.TakeNext());
+  RETURN_IF_ERROR(pod.volume.ActivateNext());
   LogInfo("restored " + JsonString(*file) + " as cluster " + Hex(report->cluster.value) + ": the state of revision " +
           std::to_string(report->old_revision) + ", now revision " + std::to_string(report->revision) +
           ". Scale the StatefulSet up again");

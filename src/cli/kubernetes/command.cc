@@ -61,7 +61,7 @@ Status ServeInPod(const PodArguments& arguments) {
   RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
   for (;;) {
     RETURN_IF_ERROR(Arrive(pod, termination));
-    if (termination.asked()) return Status::Ok();
+    if (termination.requested()) return Status::Ok();
     const Result<Owner> owner = pod.volume.OwnerOf(Volume::kMember);
     if (!owner.ok()) return owner.status();
     RunningMember member(pod);

@@ -24,16 +24,16 @@ Termination::Termination() {
 void Termination::Pause(std::chrono::milliseconds time) {
   const sigset_t set = OnlySigterm();
   const timespec limit{time.count() / 1000, time.count() % 1000 * 1'000'000};
-  if (sigtimedwait(&set, nullptr, &limit) == SIGTERM) asked_ = true;
+  if (sigtimedwait(&set, nullptr, &limit) == SIGTERM) requested_ = true;
 }
 
 void Hindrance::Note(const Status& status) {
   if (status.code() == StatusCode::kAborted) return;  // another pod wrote first
   const auto now = std::chrono::steady_clock::now();
-  if (status.message() == said_ && now < again_) return;
-  said_ = status.message();
+  if (status.message() == last_message_ && now < again_) return;
+  last_message_ = status.message();
   again_ = now + std::chrono::minutes(1);
-  if (!status.ok()) LogWarn(said_);
+  if (!status.ok()) LogWarn(last_message_);
 }
 
 }  // namespace quorate::cli::kubernetes

@@ -26,10 +26,10 @@ class Termination {
   Termination();
   // Sleeps so long, or until it comes.
   void Pause(std::chrono::milliseconds time);
-  bool asked() const { return asked_; }
+  bool requested() const { return requested_; }
 
  private:
-  bool asked_ = false;
+  bool requested_ = false;
 };
 
 // Logs why a loop does not get on: when the reason is another, and each minute.
@@ -38,7 +38,7 @@ class Hindrance {
   void Note(const Status& status);
 
  private:
-  std::string said_;
+  std::string last_message_;
   std::chrono::steady_clock::time_point again_;
 };
 

@@ -8,8 +8,8 @@ namespace {
 bool CanSpare(const MembershipState& state, ReplicaId member) {
   std::set<ReplicaId> rest = state.voters;
   rest.erase(member);
-  const auto answer = std::ranges::count_if(rest, [&](ReplicaId id) { return state.reached.contains(id); });
-  return 2 * answer > std::ssize(rest);
+  const auto reachable_count = std::ranges::count_if(rest, [&](ReplicaId id) { return state.reached.contains(id); });
+  return 2 * reachable_count > std::ssize(rest);
 }
 
 }  // namespace

@@ -70,7 +70,7 @@ void RunningMember::OnPeriodicTasks(host::GroupHost& host, const std::set<Replic
 // for each other. But who leaves with copies of spaces does go that way, on which it is emptied first.
 void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
   coord::Command command{{}, CommandFor(change, server::PeerUrl(pod_.config, pod_.names.Peer(change.ordinal)))};
-  const auto tell = [this](const Status& status) {
+  const auto set_outcome = [this](const Status& status) {
     const std::lock_guard lock(mutex_);
     outcome_ = status;
     news_.notify_all();
@@ -78,19 +78,19 @@ void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
   if (!change.comes && HasSpaceReplicas(host.machine().spaces(), change.goes)) {
     coord::RequestContext context;
     context.who = coord::ServerIdentity();
-    return host.backend().Propose(context, std::move(command), [tell](const Result<coord::CommandOutcome>& outcome) {
-      tell(outcome.ok() ? outcome->status : outcome.status());
+    return host.backend().Propose(context, std::move(command), [set_outcome](const Result<coord::CommandOutcome>& outcome) {
+      set_outcome(outcome.ok() ? outcome->status : outcome.status());
     });
   }
   command.envelope.auth_revision = coord::kServerAuthRevision;
   std::string encoded = coord::EncodeCommand(command, host.machine().feature_level());
-  host.group().Propose(std::move(encoded), 0, [tell](const replica::ProposeResult& result) {
+  host.group().Propose(std::move(encoded), 0, [set_outcome](const replica::ProposeResult& result) {
     const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
-    tell(outcome != nullptr ? outcome->status : Status::Unavailable("no majority has answered"));
+    set_outcome(outcome != nullptr ? outcome->status : Status::Unavailable("no majority has answered"));
   });
 }
 
-std::optional<MembershipState> RunningMember::Look() {
+std::optional<MembershipState> RunningMember::WaitForState() {
   std::unique_lock lock(mutex_);
   state_.reset();
   news_.wait(lock, [this] { return state_ || ended_; });

@@ -26,7 +26,7 @@ class RunningMember {
   bool dismissed() const { return dismissed_; }
 
   // Waits for the member's next chores. Nothing: it has ended.
-  std::optional<MembershipState> Look();
+  std::optional<MembershipState> WaitForState();
   // Waits until it is decided or refused.
   Status Propose(const MemberChange& change);
   // It hands its leadership over, and Run returns.

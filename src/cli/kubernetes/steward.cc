@@ -23,13 +23,13 @@ std::string ChangeInWords(const MemberChange& change, const PodNames& names) {
 
 void PodController::Run() {
   Hindrance hindrance;
-  while (const std::optional<MembershipState> state = member_.Look()) {
-    const bool asked_before = termination_.asked();
+  while (const std::optional<MembershipState> state = member_.WaitForState()) {
+    const bool already_terminating = termination_.requested();
     termination_.Pause({});
     const auto now = std::chrono::steady_clock::now();
-    if (now < due_ && termination_.asked() == asked_before) continue;
+    if (now < due_ && termination_.requested() == already_terminating) continue;
     due_ = now + kStewardsRound;
-    if (termination_.asked() && MayStop()) break;
+    if (termination_.requested() && MayStop()) break;
     // A follower in good standing leaves the API server alone.
     if (state->leads || !state->has_leader || !recorded_) hindrance.Note(Tend(*state));
     if (outdated_) break;
@@ -86,7 +86,7 @@ Status PodController::Resize(const MembershipState& state, const Record& record,
   Status refused;
   for (const MemberChange& change : PossibleChanges(state, pod_.names, replicas, record.pods)) {
     // The API server may have taken its time, and a change that timed out may have happened.
-    if (member_.Look() != state) return Status::Ok();
+    if (member_.WaitForState() != state) return Status::Ok();
     const std::string words = ChangeInWords(change, pod_.names);
     const Status outcome = member_.Propose(change);
     if (outcome.ok()) {

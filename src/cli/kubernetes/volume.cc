@@ -49,12 +49,12 @@ Status Volume::MakeNext(server::ServeConfig config) {
   const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config.data_dir, executor_);
   if (!disk.ok()) return disk.status();
   env::OsRandom random;
-  const auto told_already = [](server::ServeConfig*) { return Status::Ok(); };
-  RETURN_IF_ERROR(server::DataDirectory::Open(**disk, random, &config, told_already).status());
+  const auto skip_join = [](server::ServeConfig*) { return Status::Ok(); };
+  RETURN_IF_ERROR(server::DataDirectory::Open(**disk, random, &config, skip_join).status());
   return disk_->SyncDirectory("");
 }
 
-Status Volume::TakeNext() {
+Status Volume::ActivateNext() {
   RETURN_IF_ERROR(SetAside(kFormer));
   RETURN_IF_ERROR(disk_->Rename(kNext, kMember));
   return disk_->SyncDirectory("");

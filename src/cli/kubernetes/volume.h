@@ -39,7 +39,7 @@ class Volume {
   Status Delete(const std::string& folder) const;
   // next/, with the identities and members of `config`.
   Status MakeNext(server::ServeConfig config);
-  Status TakeNext();
+  Status ActivateNext();
   // member/, if there is one, in place of what `folder` held.
   Status SetAside(const std::string& folder);
 

@@ -19,10 +19,10 @@ const Status& Restless() {
 
 Status LedgerClient::Run(txn::LedgerCall* call, const quorate::v1::DecideRequest* program) {
   for (;;) {
-    const txn::StoreTransaction asked = call->next();
-    const Result<etcdserverpb::TxnResponse> answer = store_.Txn(dtx::ToTxn(asked, program));
-    if (!answer.ok()) return answer.status();
-    if (!call->On(dtx::FromTxn(asked, *answer))) return Status::Ok();
+    const txn::StoreTransaction request = call->next();
+    const Result<etcdserverpb::TxnResponse> store_response = store_.Txn(dtx::ToTxn(request, program));
+    if (!store_response.ok()) return store_response.status();
+    if (!call->On(dtx::FromTxn(request, *store_response))) return Status::Ok();
   }
 }
 
@@ -30,7 +30,7 @@ Result<txn::LedgerIdentity> LedgerClient::Identify() {
   if (identity_) return *identity_;
   txn::Identify identify(dtx::Random());
   // Mostly it is there, and a read writes nothing to the store's log.
-  const Result<txn::StoreAnswer> read = ReadKeys(identify.next().reads.front(), 0);
+  const Result<txn::StoreResponse> read = ReadKeys(identify.next().reads.front(), 0);
   if (!read.ok()) return read.status();
   identity_ = txn::ParseIdentity(read->found);
   if (identity_ && identity_->cluster == read->cluster) return *identity_;
@@ -68,22 +68,22 @@ Result<LedgerClient::Decided> LedgerClient::Decide(const txn::DecideArguments& a
   return Restless();
 }
 
-Result<txn::StoreAnswer> LedgerClient::ReadKeys(const txn::KeyRange& range, std::int64_t limit) {
+Result<txn::StoreResponse> LedgerClient::ReadKeys(const txn::KeyRange& range, std::int64_t limit) {
   etcdserverpb::RangeRequest request;
   request.set_key(range.first);
   request.set_range_end(range.end);
   request.set_limit(limit);
-  const Result<etcdserverpb::RangeResponse> answer = store_.Range(request);
-  if (!answer.ok()) return answer.status();
-  txn::StoreAnswer found;
-  found.cluster = answer->header().cluster_id();
-  dtx::AddRange(*answer, &found);
+  const Result<etcdserverpb::RangeResponse> store_response = store_.Range(request);
+  if (!store_response.ok()) return store_response.status();
+  txn::StoreResponse found;
+  found.cluster = store_response->header().cluster_id();
+  dtx::AddRange(*store_response, &found);
   return found;
 }
 
 Result<std::vector<txn::Entry>> LedgerClient::Read(const txn::KeyRange& range, std::int64_t limit) {
   // Each has up to three keys; of the last one some may be missing.
-  const Result<txn::StoreAnswer> found = ReadKeys(range, limit == 0 ? 0 : 3 * limit + 3);
+  const Result<txn::StoreResponse> found = ReadKeys(range, limit == 0 ? 0 : 3 * limit + 3);
   if (!found.ok()) return found.status();
   std::vector<txn::Entry> entries = txn::ParseEntries(found->found);
   if (limit != 0 && found->found.size() == static_cast<std::size_t>(3 * limit + 3) && entries.size() > 1)
@@ -99,7 +99,7 @@ Result<std::vector<txn::Entry>> LedgerClient::ReadOpen(std::int64_t limit) {
 }
 
 Result<std::vector<txn::Entry>> LedgerClient::ReadUnfinished(std::int64_t limit) {
-  const Result<txn::StoreAnswer> found = ReadKeys(txn::OpenEntries(""), limit);
+  const Result<txn::StoreResponse> found = ReadKeys(txn::OpenEntries(""), limit);
   if (!found.ok()) return found.status();
   std::vector<std::string> ids;
   for (const auto& [id, attempt] : txn::ParseOpen(found->found)) {
@@ -118,10 +118,10 @@ Result<std::vector<txn::Entry>> LedgerClient::ReadAttempts(const std::vector<std
       read.set_key(range.first);
       read.set_range_end(range.end);
     }
-    const Result<etcdserverpb::TxnResponse> answer = store_.Txn(request);
-    if (!answer.ok()) return answer.status();
-    txn::StoreAnswer found;
-    for (const auto& response : answer->responses()) dtx::AddRange(response.response_range(), &found);
+    const Result<etcdserverpb::TxnResponse> store_response = store_.Txn(request);
+    if (!store_response.ok()) return store_response.status();
+    txn::StoreResponse found;
+    for (const auto& response : store_response->responses()) dtx::AddRange(response.response_range(), &found);
     std::vector<txn::Entry> entries = txn::ParseEntries(found.found);
     std::move(entries.begin(), entries.end(), std::back_inserter(all));
   }
@@ -129,9 +129,9 @@ Result<std::vector<txn::Entry>> LedgerClient::ReadAttempts(const std::vector<std
 }
 
 Result<bool> LedgerClient::Write(const txn::StoreTransaction& transaction) {
-  const Result<etcdserverpb::TxnResponse> answer = store_.Txn(dtx::ToTxn(transaction, nullptr));
-  if (!answer.ok()) return answer.status();
-  return answer->succeeded();
+  const Result<etcdserverpb::TxnResponse> store_response = store_.Txn(dtx::ToTxn(transaction, nullptr));
+  if (!store_response.ok()) return store_response.status();
+  return store_response->succeeded();
 }
 
 Result<bool> LedgerClient::AcceptRestored() {

@@ -43,7 +43,7 @@ class LedgerClient {
 
  private:
   Status Run(txn::LedgerCall* call, const quorate::v1::DecideRequest* program);
-  Result<txn::StoreAnswer> ReadKeys(const txn::KeyRange& range, std::int64_t limit);
+  Result<txn::StoreResponse> ReadKeys(const txn::KeyRange& range, std::int64_t limit);
 
   EtcdClient& store_;
   std::optional<txn::LedgerIdentity> identity_;

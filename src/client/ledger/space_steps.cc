@@ -70,25 +70,25 @@ Result<std::string> SpaceSteps::SignIn(const dtx::Steps::OfSpace& space) {
 
 Result<v1::RunResponse> SpaceSteps::Send(std::string_view path, const google::protobuf::MessageLite& request) {
   v1::RunResponse response;
-  const auto ask = [&](EtcdClient& member) {
+  const auto call = [&](EtcdClient& member) {
     Status done = member.Invoke(path, request, &response, EtcdClient::Effect::kWrite);
     may_have_run_ = may_have_run_ || done.code() == StatusCode::kDeadlineExceeded ||
                     done.code() == StatusCode::kInternal || done.message().ends_with(kEffectUnknown);
     return done;
   };
-  RETURN_IF_ERROR(Persist(store_.endpoints.front().space, store_.options, ask));
+  RETURN_IF_ERROR(Persist(store_.endpoints.front().space, store_.options, call));
   return response;
 }
 
 Status SpaceSteps::Persist(const std::string& space, ClientOptions options,
-                           const std::function<Status(EtcdClient&)>& ask) {
+                           const std::function<Status(EtcdClient&)>& call) {
   for (bool first = true;; first = false) {
     const std::uint64_t left_ns = end_ns_ - std::min(end_ns_, SteadyNs());
     options.timeout_ns = std::min(options.timeout_ns, left_ns + kBetweenMembersNs);
     Result<std::vector<Endpoint>> members = InSpace(space, store_.endpoints);
     if (!members.ok()) return members.status();
     EtcdClient member(*std::move(members), options);
-    Status done = ask(member);
+    Status done = call(member);
     const bool may_pass = done.code() == StatusCode::kUnavailable || done.code() == StatusCode::kDeadlineExceeded;
     const bool nobody_there = first && done.message().starts_with("connect:");
     if (!may_pass || nobody_there || SteadyNs() + 10 * kBetweenMembersNs >= end_ns_) return done;

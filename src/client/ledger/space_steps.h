@@ -37,7 +37,7 @@ class SpaceSteps {
   Status AddParts(google::protobuf::RepeatedPtrField<v1::Part>* parts);
   Result<std::string> SignIn(const dtx::Steps::OfSpace& space);
   Result<v1::RunResponse> Send(std::string_view path, const google::protobuf::MessageLite& request);
-  Status Persist(const std::string& space, ClientOptions options, const std::function<Status(EtcdClient&)>& ask);
+  Status Persist(const std::string& space, ClientOptions options, const std::function<Status(EtcdClient&)>& call);
 
   StoreAccess store_;  // who is asked next comes first
   const std::vector<dtx::Steps::OfSpace> spaces_;

@@ -36,32 +36,32 @@ class Waiting final : public Client::Core::Operation {
   void Enter() {
     key_ = what_.name + "/" + Hex(lease_->id());
     // Nobody else writes this key, so that a repetition finds what the first try has done.
-    AskAs(core(), {path::kTxn, true},
+    SendWithMethod(core(), {path::kTxn, true},
           Txn().If(Missing(key_)).Then(Put{key_, what_.value, lease_->id()}).Else(Get{key_}),
           Next<Committed>([this](const Committed& entered) {
             revision_ = entered.revision;
-            if (!entered.succeeded && !TakeRevision(entered)) {
+            if (!entered.succeeded && !ReadExistingRevision(entered)) {
               return End({ErrorCode::kInternal, "the answer lacks the key that it found"});
             }
-            LookAhead();
+            FindPredecessor();
           }));
   }
 
   // Of the first try, which came through although its answer did not.
-  bool TakeRevision(const Committed& entered) {
+  bool ReadExistingRevision(const Committed& entered) {
     const auto* own = entered.results.empty() ? nullptr : std::get_if<Found>(&entered.results.front().answer);
     if (own == nullptr || own->items.empty()) return false;
     revision_ = own->items.front().create_revision;
     return true;
   }
 
-  void LookAhead() {
+  void FindPredecessor() {
     Get ahead{Keys::Prefix(what_.name + "/")};
     ahead.max_create_revision = revision_ - 1;
     ahead.sort = SortBy::kCreateRevision;
     ahead.descending = ahead.keys_only = true;
     ahead.limit = 1;
-    Ask(core(), ahead, Next<Found>([this](const Found& found) {
+    SendRequest(core(), ahead, Next<Found>([this](const Found& found) {
           if (const KeyValue* before = found.first()) return WaitFor(before->key, found.revision + 1);
           MakeSure();
         }));
@@ -72,16 +72,16 @@ class Waiting final : public Client::Core::Operation {
     gone.without_puts = true;
     before_ = BeginWatch(core(), gone, [self = shared_from_this(), this](const Reply<Changes>& changes) {
       if (ended()) return;
-      const bool look_again = changes.ok() || changes.error().code == ErrorCode::kOutOfRange;  // compacted meanwhile
-      if (!look_again) return End(changes.error());
+      const bool recheck = changes.ok() || changes.error().code == ErrorCode::kOutOfRange;  // compacted meanwhile
+      if (!recheck) return End(changes.error());
       before_->Finish();
-      LookAhead();
+      FindPredecessor();
     });
   }
 
   // The wait may have been longer than the lease.
   void MakeSure() {
-    Ask(core(), Get{key_}, Next<Found>([this](const Found& own) {
+    SendRequest(core(), Get{key_}, Next<Found>([this](const Found& own) {
           const bool still = own.first() != nullptr && !lease_->lost().stop_requested();
           if (!still) return End({ErrorCode::kAborted, "the lease ran out while it waited for " + what_.name});
           Finish();

@@ -32,14 +32,14 @@ std::string EncodePart(const SpacePart& part, const std::string& token) {
 }
 
 bool DecodePart(std::string_view bytes, CommittedInSpace* part) {
-  const auto take = [part](const Field& field) {
+  const auto on_field = [part](const Field& field) {
     if (field.number == 4) part->space = field.bytes;
     if (field.number == 5) part->revision = field.value;
     if (field.number == 6) part->results_lost = field.value != 0;
     if (field.number == 7) part->space_id = static_cast<std::uint64_t>(field.value);
     return true;
   };
-  return Decode(bytes, part) && ForEachField(bytes, take);
+  return Decode(bytes, part) && ForEachField(bytes, on_field);
 }
 
 bool DecodeCrossSpaceResponse(std::string_view bytes, CommittedAcross* all) {
@@ -72,14 +72,14 @@ class CrossSpaceCall final : public std::enable_shared_from_this<CrossSpaceCall>
     for (const SpacePart& part : request_.parts)
       out.Chosen(2, EncodePart(part, core_.space_users.Of(part.space).token));
     out.Number(3, request_.revisions).Number(4, request_.classic);
-    BeginCall(core_, method_, out.Take(), WithTimeLeft(), std::bind_front(&CrossSpaceCall::Tell, shared_from_this()),
+    BeginCall(core_, method_, out.Take(), WithTimeLeft(), std::bind_front(&CrossSpaceCall::OnResponse, shared_from_this()),
               std::bind_front(&CrossSpaceCall::OnRefused, shared_from_this()));
   }
 
  private:
-  bool Tell(std::string_view answer) {
+  bool OnResponse(std::string_view response) {
     CommittedAcross all;
-    if (!DecodeCrossSpaceResponse(answer, &all) || all.parts.size() != request_.parts.size()) return false;
+    if (!DecodeCrossSpaceResponse(response, &all) || all.parts.size() != request_.parts.size()) return false;
     then_(std::move(all));
     return true;
   }
@@ -133,21 +133,21 @@ void Across::Begin(Client::Core& core, Callback<Result> then, CallOptions call) 
 }
 
 void SignInTo::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
-  const auto keep = [&core, who = *this, then](std::string_view answer) {
+  const auto store_token = [&core, who = *this, then](std::string_view response) {
     std::string token;
-    if (!client::DecodeToken(answer, &token)) return false;
+    if (!client::DecodeToken(response, &token)) return false;
     core.space_users.Set(who.space, {who.user, who.password, token});
     then(Done());
     return true;
   };
-  const auto refused = [keep, then = std::move(then)](Error why) {
+  const auto refused = [store_token, then = std::move(then)](Error why) {
     if (why.text != "etcdserver: authentication is not enabled") return then(std::move(why));
-    keep({});
+    store_token({});
   };
   net::CallMetadata there;
   if (space != core.options().space) there.emplace_back("quorate-space", client::MetadataText(space));
   client::BeginCall(core, {client::path::kAuthenticate, true}, client::EncodeSignIn(user, password), std::move(call),
-                    keep, refused, std::move(there));
+                    store_token, refused, std::move(there));
 }
 
 }  // namespace quorate

@@ -41,14 +41,14 @@ class Party final : public Client::Core::Operation {
     const std::string key = waiting() + std::to_string(lease_->id());
     Put put{key, {}, lease_->id()};
     put.previous = true;  // of a first try whose answer was lost
-    client::AskAs(core(), {client::path::kPut, true}, put, Next<Written>([this](const Written& written) {
+    client::SendWithMethod(core(), {client::path::kPut, true}, put, Next<Written>([this](const Written& written) {
                     arrived_ = written.previous ? written.previous->create_revision : written.revision;
                     ReadMark();
                   }));
   }
 
   void ReadMark() {
-    client::Ask(core(), Get{mark_key()}, Next<Found>([this](const Found& found) {
+    client::SendRequest(core(), Get{mark_key()}, Next<Found>([this](const Found& found) {
                   const KeyValue mark = found.items.empty() ? KeyValue{} : found.items.front();
                   const std::int64_t passed = std::strtoll(mark.value.c_str(), nullptr, 10);
                   seen_ = found.revision;
@@ -61,10 +61,10 @@ class Party final : public Client::Core::Operation {
     Get round{Keys::Prefix(waiting()), what_.parties};
     round.sort = SortBy::kCreateRevision;
     round.min_create_revision = passed + 1;
-    client::Ask(core(), round, Next<Found>([this, marked](const Found& found) {
+    client::SendRequest(core(), round, Next<Found>([this, marked](const Found& found) {
                   if (found.items.size() < what_.parties) return AwaitMark();
                   const Put mark{mark_key(), std::to_string(found.items.back().create_revision)};
-                  client::AskAs(core(), {client::path::kTxn, true},
+                  client::SendWithMethod(core(), {client::path::kTxn, true},
                                 Txn().If(ModRevision(mark.key) == marked).Then(mark),
                                 Next<Committed>([this](const Committed&) { ReadMark(); }));
                 }));

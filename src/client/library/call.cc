@@ -21,7 +21,7 @@ bool LeavesOpen(StatusCode code) {
   }
 }
 
-net::CallMetadata Shown(const std::vector<FencingToken>& fences, net::CallMetadata metadata) {
+net::CallMetadata WithFences(const std::vector<FencingToken>& fences, net::CallMetadata metadata) {
   if (fences.empty()) return metadata;
   std::string list;
   for (const FencingToken& fence : fences) AppendFence(fence.lock, fence.number, &list);
@@ -31,13 +31,13 @@ net::CallMetadata Shown(const std::vector<FencingToken>& fences, net::CallMetada
 
 class Call final : public Client::Core::Operation, public net::ClientCallHandler, public Members::Waiter {
  public:
-  Call(Client::Core& core, const Method& method, std::string message, CallOptions options, OnAnswer on_answer,
+  Call(Client::Core& core, const Method& method, std::string message, CallOptions options, ResponseCallback on_response,
        OnError on_error, net::CallMetadata metadata)
       : Operation(core, std::move(options)),
         method_(method),
         message_(std::move(message)),
-        metadata_(Shown(fences(), std::move(metadata))),
-        on_answer_(std::move(on_answer)),
+        metadata_(WithFences(fences(), std::move(metadata))),
+        on_response_(std::move(on_response)),
         on_error_(std::move(on_error)) {}
 
  private:
@@ -46,13 +46,13 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
   void OnRefused(const Status& why) override { Fail(why, false); }
 
   void Try() {
-    answer_.clear();
+    response_.clear();
     link_ = core().members().link();
     call_ = core().members().Start(method_.path, message_, this, left_ns(), false, metadata_);
     if (call_ == nullptr) core().members().Wait(this);
   }
 
-  void OnMessage(std::string_view message) override { answer_ = message; }
+  void OnMessage(std::string_view message) override { response_ = message; }
 
   void OnDone(const net::CallEnd& end) override {
     call_ = nullptr;
@@ -83,10 +83,10 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
   void OnEnd(const Error* why) override {
     const bool waited = waits();
     core().members().Forget(this);
-    const OnAnswer on_answer = std::move(on_answer_);  // what they hold goes with them
+    const ResponseCallback on_response = std::move(on_response_);  // what they hold goes with them
     const OnError on_error = std::move(on_error_);
     if (why == nullptr) {
-      if (!on_answer(answer_)) on_error({ErrorCode::kInternal, "the answer cannot be read", writes()});
+      if (!on_response(response_)) on_error({ErrorCode::kInternal, "the answer cannot be read", writes()});
       return;
     }
     Error error = *why;
@@ -108,9 +108,9 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
   const Method method_;
   const std::string message_;
   const net::CallMetadata metadata_;
-  OnAnswer on_answer_;
+  ResponseCallback on_response_;
   OnError on_error_;
-  std::string answer_;
+  std::string response_;
   std::uint64_t link_ = 0;
   net::ClientCall* call_ = nullptr;
   bool signed_in_again_ = false;
@@ -120,9 +120,9 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
 
 }  // namespace
 
-void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, OnAnswer on_answer,
+void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, ResponseCallback on_response,
                OnError on_error, net::CallMetadata metadata) {
-  core.Begin(std::make_shared<Call>(core, method, std::move(message), std::move(options), std::move(on_answer),
+  core.Begin(std::make_shared<Call>(core, method, std::move(message), std::move(options), std::move(on_response),
                                     std::move(on_error), std::move(metadata)),
              method.unhurried);
 }

@@ -52,30 +52,30 @@ inline constexpr Method MethodOf(const LookUpLease&) {
 }
 
 // False: the answer cannot be read.
-using OnAnswer = std::function<bool(std::string_view answer)>;
+using ResponseCallback = std::function<bool(std::string_view response)>;
 using OnError = std::function<void(Error)>;
-void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, OnAnswer on_answer,
+void BeginCall(Client::Core& core, const Method& method, std::string message, CallOptions options, ResponseCallback on_response,
                OnError on_error, net::CallMetadata metadata = {});
 
 template <class Request>
-void AskAs(Client::Core& core, const Method& method, const Request& request, Callback<typename Request::Result> then,
+void SendWithMethod(Client::Core& core, const Method& method, const Request& request, Callback<typename Request::Result> then,
            CallOptions options = {}) {
-  const auto tell = std::make_shared<Callback<typename Request::Result>>(std::move(then));
+  const auto callback = std::make_shared<Callback<typename Request::Result>>(std::move(then));
   BeginCall(
       core, method, Encode(request), std::move(options),
-      [tell](std::string_view answer) {
+      [callback](std::string_view response) {
         typename Request::Result result{};
-        if (!Decode(answer, &result)) return false;
-        (*tell)(std::move(result));
+        if (!Decode(response, &result)) return false;
+        (*callback)(std::move(result));
         return true;
       },
-      [tell](Error why) { (*tell)(std::move(why)); });
+      [callback](Error why) { (*callback)(std::move(why)); });
 }
 
 template <class Request>
-void Ask(Client::Core& core, const Request& request, Callback<typename Request::Result> then,
+void SendRequest(Client::Core& core, const Request& request, Callback<typename Request::Result> then,
          CallOptions options = {}) {
-  AskAs(core, MethodOf(request), request, std::move(then), std::move(options));
+  SendWithMethod(core, MethodOf(request), request, std::move(then), std::move(options));
 }
 
 }  // namespace quorate::client

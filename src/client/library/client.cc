@@ -47,31 +47,31 @@ const Error* Client::CannotWait() const {
 }
 
 void Client::Start(const quorate::Get& request, Callback<Found> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(const quorate::Put& request, Callback<Written> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(const quorate::Delete& request, Callback<Deleted> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(const Txn& request, Callback<Committed> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(Compact request, Callback<Done> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(GrantLease request, Callback<LeaseLife> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(RenewLease request, Callback<LeaseLife> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(RevokeLease request, Callback<Done> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(LookUpLease request, Callback<LeaseLife> then, CallOptions options) {
-  client::Ask(*core_, request, std::move(then), std::move(options));
+  client::SendRequest(*core_, request, std::move(then), std::move(options));
 }
 void Client::Start(KeepLease request, Callback<Lease> then, CallOptions options) {
   client::BeginLease(*core_, request, std::move(then), std::move(options));

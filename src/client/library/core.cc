@@ -123,7 +123,7 @@ void Client::Core::EndAll() {
     const std::lock_guard lock(mutex_);
     finished_ = true;
   }
-  TakeInbox();
+  DrainInbox();
   client::ReleaseAllPrestarted(*this);
   for (const bool last : {false, true}) {
     for (const auto& operation : std::vector(operations_.begin(), operations_.end())) {
@@ -165,7 +165,7 @@ void Client::Core::Wake() {
     const std::lock_guard lock(mutex_);
     if (inbox_.empty() || std::exchange(woken_, true)) return;
   }
-  boost::asio::post(context_, [this] { TakeInbox(); });
+  boost::asio::post(context_, [this] { DrainInbox(); });
 }
 
 void Client::Core::PerformNow(const std::function<void()>& act) {
@@ -178,7 +178,7 @@ void Client::Core::PerformNow(const std::function<void()>& act) {
   if (runs) done.get_future().wait();
 }
 
-void Client::Core::TakeInbox() {
+void Client::Core::DrainInbox() {
   std::vector<std::function<void()>> inbox;
   {
     const std::lock_guard lock(mutex_);

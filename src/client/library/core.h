@@ -56,12 +56,12 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
     Core& core() const { return core_; }
     const std::vector<FencingToken>& fences() const { return options_.fences; }
     // What the answer to a step does, unless this has ended since; a step that fails ends it.
-    template <class Answer, class Act>
-    Callback<Answer> Next(Act act) {
-      return [self = shared_from_this(), this, act](Reply<Answer> answer) {
+    template <class Response, class Act>
+    Callback<Response> Next(Act act) {
+      return [self = shared_from_this(), this, act](Reply<Response> reply) {
         if (ended()) return;
-        if (!answer.ok()) return End(answer.error());
-        act(*answer);
+        if (!reply.ok()) return End(reply.error());
+        act(*reply);
       };
     }
 
@@ -102,7 +102,7 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
   void EndAll();
   void StopWhenSilent();
   void Admit(const std::shared_ptr<Operation>& operation);
-  void TakeInbox();
+  void DrainInbox();
   Error Refusal() const;  // why nothing can begin
 
   const ClientOptions options_;

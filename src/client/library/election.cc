@@ -8,8 +8,8 @@
 namespace quorate {
 namespace {
 
-constexpr auto kVacancyLook = std::chrono::milliseconds(200);  // the server tells of a ticket's end, not of the next
-constexpr auto kLeaderLook = std::chrono::seconds(10);         // in case the member that would tell has gone silent
+constexpr auto kVacancyPollInterval = std::chrono::milliseconds(200);  // the server tells of a ticket's end, not of the next
+constexpr auto kLeaderPollInterval = std::chrono::seconds(10);         // in case the member that would tell has gone silent
 
 class Observing final : public Client::Core::Operation {
  public:
@@ -19,35 +19,35 @@ class Observing final : public Client::Core::Operation {
  private:
   void OnBegin() override {
     if (what_.name.empty()) return End({ErrorCode::kInvalidArgument, "an election needs a name"});
-    Look();
+    QueryLeader();
   }
 
-  void Look() {
+  void QueryLeader() {
     if (ended()) return;
-    client::AskAs(core(), {client::path::kLocksList, true}, client::ShowHolder{what_.name},
+    client::SendWithMethod(core(), {client::path::kLocksList, true}, client::HolderRequest{what_.name},
                   [self = shared_from_this(), this](const Reply<client::FirstHolder>& holder) {
                     if (ended()) return;
                     if (!holder.ok()) return End(holder.error());
                     leader_ = {holder->owner, holder->token};
                     if (holder->ticket != 0 && holder->token > what_.after.value_or(0)) return Finish();
                     if (!what_.after) return End({ErrorCode::kNotFound, "nobody leads " + what_.name});
-                    if (holder->ticket == 0) return LookLater();
-                    LookAfter(holder->ticket);
+                    if (holder->ticket == 0) return ScheduleQuery();
+                    AwaitTicketEnd(holder->ticket);
                   });
   }
 
-  void LookLater() {
-    pause_.expires_after(kVacancyLook);
-    pause_.async_wait([self = shared_from_this(), this](const boost::system::error_code&) { Look(); });
+  void ScheduleQuery() {
+    pause_.expires_after(kVacancyPollInterval);
+    pause_.async_wait([self = shared_from_this(), this](const boost::system::error_code&) { QueryLeader(); });
   }
 
-  void LookAfter(std::uint64_t ticket) {
-    client::AskAs(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitTicketEnd{what_.name, ticket},
+  void AwaitTicketEnd(std::uint64_t ticket) {
+    client::SendWithMethod(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitTicketEnd{what_.name, ticket},
                   [self = shared_from_this(), this](const Reply<client::TicketEnd>& end) {
-                    if (end.ok()) return Look();
-                    LookLater();
+                    if (end.ok()) return QueryLeader();
+                    ScheduleQuery();
                   },
-                  {kLeaderLook, calls_.get_token()});
+                  {kLeaderPollInterval, calls_.get_token()});
   }
 
   void OnEnd(const Error* why) override {

@@ -34,14 +34,14 @@ class LeaseRenewer final : public Client::Core::Operation {
   }
 
   void Renew() {
-    const auto asked = steady_clock::now();
-    const auto left = since_ + ttl_ - asked;
+    const auto sent_at = steady_clock::now();
+    const auto left = since_ + ttl_ - sent_at;
     if (left <= std::chrono::nanoseconds::zero()) return Lose();
-    client::Ask(core(), RenewLease{id_},
-                [self = shared_from_this(), this, asked](Reply<LeaseLife> reply) {
+    client::SendRequest(core(), RenewLease{id_},
+                [self = shared_from_this(), this, sent_at](Reply<LeaseLife> reply) {
                   if (ended()) return;
                   if (!reply.ok() || reply->left.count() <= 0) return Lose();
-                  since_ = asked;
+                  since_ = sent_at;
                   ttl_ = reply->left;
                   RenewLater();
                 },
@@ -64,7 +64,7 @@ class LeaseRenewer final : public Client::Core::Operation {
 
 }  // namespace
 
-void Lease::Impl::Keep(std::chrono::seconds ttl, steady_clock::time_point since) {
+void Lease::Impl::StartRenewing(std::chrono::seconds ttl, steady_clock::time_point since) {
   renewer_ = std::make_shared<LeaseRenewer>(*core_, id_, ttl, since, lost_);
   core_->Begin(renewer_);
 }
@@ -73,7 +73,7 @@ Reply<Done> Lease::Impl::Release() {
   if (released_.exchange(true) || lost_.stop_requested()) return Done{};
   core_->PerformNow([this] { renewer_->Finish(); });
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
-  client::AskAs(*core_, {client::path::kLeaseRevoke, true, true}, RevokeLease{id_},
+  client::SendWithMethod(*core_, {client::path::kLeaseRevoke, true, true}, RevokeLease{id_},
                 [promise](Reply<Done> done) { promise->set_value(std::move(done)); });
   if (core_->on_loop()) return Done{};  // it is on its way
   Reply<Done> done = promise->get_future().get();
@@ -102,14 +102,14 @@ Reply<Done> Lease::Release() {
   return impl_->Release();
 }
 
-void client::BeginLease(Client::Core& core, const KeepLease& keep, Callback<Lease> then, CallOptions options) {
-  const auto asked = steady_clock::now();
-  Ask(
-      core, GrantLease{keep.ttl},
-      [&core, asked, then = std::move(then)](Reply<LeaseLife> granted) {
+void client::BeginLease(Client::Core& core, const KeepLease& request, Callback<Lease> then, CallOptions options) {
+  const auto sent_at = steady_clock::now();
+  SendRequest(
+      core, GrantLease{request.ttl},
+      [&core, sent_at, then = std::move(then)](Reply<LeaseLife> granted) {
         if (!granted.ok()) return then(granted.error());
         const auto impl = std::make_shared<Lease::Impl>(core.shared_from_this(), granted->lease);
-        impl->Keep(granted->left, asked);
+        impl->StartRenewing(granted->left, sent_at);
         then(Lease(impl));
       },
       std::move(options));

@@ -22,7 +22,7 @@ class Lease::Impl {
   std::int64_t id() const { return id_; }
   std::stop_token lost() const { return lost_.get_token(); }
   Reply<Done> Release();  // of one that is lost or released nothing is left to do
-  void Keep(std::chrono::seconds ttl, std::chrono::steady_clock::time_point since);
+  void StartRenewing(std::chrono::seconds ttl, std::chrono::steady_clock::time_point since);
 
  private:
   const std::int64_t id_;
@@ -33,7 +33,7 @@ class Lease::Impl {
 };
 
 namespace client {
-void BeginLease(Client::Core& core, const KeepLease& keep, Callback<Lease> then, CallOptions options);
+void BeginLease(Client::Core& core, const KeepLease& request, Callback<Lease> then, CallOptions options);
 }
 
 }  // namespace quorate

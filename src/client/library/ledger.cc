@@ -21,8 +21,8 @@ constexpr int kStaleMax = 8;  // an identity changes when a store was restored, 
 constexpr int kMany = 4;
 constexpr int kGatheredMax = 16;  // more decisions together save next to nothing
 
-struct Heard {
-  Committed answer;
+struct StoreReply {
+  Committed response;
   std::uint64_t cluster = 0;
 };
 
@@ -73,35 +73,35 @@ struct Make {
 struct Read {
   bool Succeeded(const Committed& answer) const { return answer.succeeded; }
   const Committed& Nested(const Committed& answer) const { return answer.at<Committed>(0); }
-  void AddFound(const Committed& answer, txn::StoreAnswer* to) const {
+  void AddFound(const Committed& answer, txn::StoreResponse* to) const {
     for (const StepResult& read : answer.results) AddItems(std::get<Found>(read.answer), &to->found);
   }
 };
 
-std::string EncodeAsked(const txn::StoreTransaction& asked, const Txn* keys) {
+std::string EncodeStoreTransaction(const txn::StoreTransaction& request, const Txn* keys) {
   Txn txn;
-  txn.conditions.reserve(asked.guards.size());
-  txn.then_steps.reserve(asked.writes.size() + (keys == nullptr ? 0 : keys->then_steps.size()));
-  txn::FillRequest(asked, Make{keys}, &txn);
+  txn.conditions.reserve(request.guards.size());
+  txn.then_steps.reserve(request.writes.size() + (keys == nullptr ? 0 : keys->then_steps.size()));
+  txn::FillRequest(request, Make{keys}, &txn);
   return Encode(txn);
 }
 
-txn::StoreAnswer ToAnswer(const txn::StoreTransaction& asked, const Heard& heard) {
-  txn::StoreAnswer answer = txn::ReadAnswer(asked, Read(), heard.answer);
-  answer.cluster = heard.cluster;
-  answer.revision = heard.answer.revision;
+txn::StoreResponse ToAnswer(const txn::StoreTransaction& request, const StoreReply& store_reply) {
+  txn::StoreResponse answer = txn::ParseResponse(request, Read(), store_reply.response);
+  answer.cluster = store_reply.cluster;
+  answer.revision = store_reply.response.revision;
   return answer;
 }
 
-std::future<Reply<Heard>> Send(Client::Core& core, const txn::StoreTransaction& asked, const Txn* keys,
+std::future<Reply<StoreReply>> Send(Client::Core& core, const txn::StoreTransaction& request, const Txn* keys,
                                bool unhurried = false) {
-  const auto promise = std::make_shared<std::promise<Reply<Heard>>>();
+  const auto promise = std::make_shared<std::promise<Reply<StoreReply>>>();
   BeginCall(
-      core, {path::kTxn, true, false, unhurried}, EncodeAsked(asked, keys), {},
+      core, {path::kTxn, true, false, unhurried}, EncodeStoreTransaction(request, keys), {},
       [promise](std::string_view bytes) {
-        Heard heard;
-        if (!Decode(bytes, &heard.answer) || !DecodeCluster(bytes, &heard.cluster)) return false;
-        promise->set_value(std::move(heard));
+        StoreReply store_reply;
+        if (!Decode(bytes, &store_reply.response) || !DecodeCluster(bytes, &store_reply.cluster)) return false;
+        promise->set_value(std::move(store_reply));
         return true;
       },
       [promise](Error why) { promise->set_value(std::move(why)); });
@@ -109,17 +109,17 @@ std::future<Reply<Heard>> Send(Client::Core& core, const txn::StoreTransaction& 
 }
 
 // Asks until the call is done; its first question is on the way.
-Reply<Committed> Finish(Client::Core& core, txn::LedgerCall* call, const Txn* keys, std::future<Reply<Heard>> first) {
+Reply<Committed> Finish(Client::Core& core, txn::LedgerCall* call, const Txn* keys, std::future<Reply<StoreReply>> first) {
   for (;;) {
-    Reply<Heard> heard = first.get();
-    if (!heard.ok()) return heard.error();
-    txn::StoreAnswer answer;
+    Reply<StoreReply> store_reply = first.get();
+    if (!store_reply.ok()) return store_reply.error();
+    txn::StoreResponse answer;
     try {
-      answer = ToAnswer(call->next(), *heard);
+      answer = ToAnswer(call->next(), *store_reply);
     } catch (const std::exception&) {  // it lacks what was asked for
       return Error{ErrorCode::kInternal, "the answer cannot be read"};
     }
-    if (!call->On(answer)) return std::move(heard->answer);
+    if (!call->On(answer)) return std::move(store_reply->response);
     first = Send(core, call->next(), keys);
   }
 }
@@ -152,18 +152,18 @@ Reply<txn::Entry> BeginAnew(Client::Core& core, const txn::BeginArguments& argum
 void ReleasePrestarted(Client::Core& core, const std::vector<BegunAhead>& unused, bool parting) {
   for (const BegunAhead& one : unused) {
     BeginCall(
-        core, {path::kTxn, true, parting}, EncodeAsked(txn::NeverUsed(one.id), nullptr), {kAheadMax, {}},
+        core, {path::kTxn, true, parting}, EncodeStoreTransaction(txn::NeverUsed(one.id), nullptr), {kAheadMax, {}},
         [](std::string_view) { return true; }, [](const Error&) {});
   }
 }
 
-void LookAfterUnused(Client::Core& core) {
+void SchedulePrestartedCleanup(Client::Core& core) {
   const auto timer = std::make_shared<boost::asio::steady_timer>(core.context(), kAheadMax);
   timer->async_wait([&core, timer](const boost::system::error_code& error) {
     if (error) return;
     bool left = false;
     ReleasePrestarted(core, core.ledger.TakeUnused(WallMs(), false, &left), false);
-    if (left) LookAfterUnused(core);
+    if (left) SchedulePrestartedCleanup(core);
   });
 }
 
@@ -190,7 +190,7 @@ bool Gathering::Join(const std::function<void()>& wait) {
   return true;
 }
 
-std::optional<BegunAhead> KnownLedger::Take(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
+std::optional<BegunAhead> KnownLedger::TakePrestarted(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
                                             std::uint64_t now_ms) {
   const std::lock_guard lock(mutex_);
   busy_ = now_ms < std::exchange(last_begun_ms_, now_ms) + kAheadMax.count();
@@ -203,10 +203,10 @@ std::optional<BegunAhead> KnownLedger::Take(const std::vector<std::string>& data
   return begun;
 }
 
-bool KnownLedger::Keep(BegunAhead begun) {
+bool KnownLedger::AddPrestarted(BegunAhead begun) {
   const std::lock_guard lock(mutex_);
   ahead_.push_back(std::move(begun));
-  return !std::exchange(looked_after_, true);
+  return !std::exchange(cleanup_scheduled_, true);
 }
 
 std::vector<BegunAhead> KnownLedger::TakeUnused(std::uint64_t now_ms, bool all, bool* left) {
@@ -216,12 +216,12 @@ std::vector<BegunAhead> KnownLedger::TakeUnused(std::uint64_t now_ms, bool all, 
     unused.push_back(std::move(ahead_.front()));
     ahead_.pop_front();
   }
-  *left = looked_after_ = !ahead_.empty();
+  *left = cleanup_scheduled_ = !ahead_.empty();
   return unused;
 }
 
-void KeepAhead(Client::Core& core, BegunAhead begun) {
-  if (core.ledger.Keep(std::move(begun))) core.Perform([&core] { LookAfterUnused(core); });
+void CachePrestarted(Client::Core& core, BegunAhead begun) {
+  if (core.ledger.AddPrestarted(std::move(begun))) core.Perform([&core] { SchedulePrestartedCleanup(core); });
 }
 
 void ReleaseAllPrestarted(Client::Core& core) {
@@ -240,16 +240,16 @@ Reply<txn::LedgerIdentity> Identify(Client::Core& core) {
 
 std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::LedgerIdentity& identity,
                                               txn::BeginArguments arguments) {
-  struct Asked {
+  struct PendingBegin {
     txn::Begin call;
-    std::future<Reply<Heard>> first;
+    std::future<Reply<StoreReply>> first;
   };
-  const auto asked = std::make_shared<Asked>(Asked{txn::Begin(identity, arguments), {}});
-  asked->first = Send(core, asked->call.next(), nullptr, core.ledger.transactions > kMany);
-  return [&core, asked, arguments = std::move(arguments)]() -> Reply<txn::Entry> {
+  const auto pending = std::make_shared<PendingBegin>(PendingBegin{txn::Begin(identity, arguments), {}});
+  pending->first = Send(core, pending->call.next(), nullptr, core.ledger.transactions > kMany);
+  return [&core, pending, arguments = std::move(arguments)]() -> Reply<txn::Entry> {
     core.Wake();
-    txn::Begin& call = asked->call;
-    if (const Reply<Committed> done = Finish(core, &call, nullptr, std::move(asked->first)); !done.ok())
+    txn::Begin& call = pending->call;
+    if (const Reply<Committed> done = Finish(core, &call, nullptr, std::move(pending->first)); !done.ok())
       return done.error();
     if (call.stale()) return BeginAnew(core, arguments);
     if (!call.result().ok()) return AsError(call.result().status());
@@ -263,9 +263,9 @@ Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments
     const Reply<txn::LedgerIdentity> identity = Identify(core);
     if (!identity.ok()) return identity.error();
     txn::Decide decide(*identity, arguments);
-    std::future<Reply<Heard>> heard = Send(core, decide.next(), keys, true);
-    if (core.ledger.decisions.Join([&] { heard.wait_for(linger); })) core.Wake();
-    Reply<Committed> done = Finish(core, &decide, keys, std::move(heard));
+    std::future<Reply<StoreReply>> store_reply = Send(core, decide.next(), keys, true);
+    if (core.ledger.decisions.Join([&] { store_reply.wait_for(linger); })) core.Wake();
+    Reply<Committed> done = Finish(core, &decide, keys, std::move(store_reply));
     if (!done.ok()) return done.error();
     if (decide.stale()) {
       core.ledger.Set(std::nullopt);
@@ -286,7 +286,7 @@ Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments
 Reply<std::vector<txn::Entry>> ReadEntries(Client::Core& core, const std::string& id) {
   const txn::KeyRange range = txn::EntriesOf(id);
   std::promise<Reply<Found>> promise;
-  Ask(core, Get{Keys::Range(range.first, range.end)},
+  SendRequest(core, Get{Keys::Range(range.first, range.end)},
       [&promise](Reply<Found> reply) { promise.set_value(std::move(reply)); });
   const Reply<Found> found = promise.get_future().get();
   if (!found.ok()) return found.error();

@@ -54,12 +54,12 @@ class KnownLedger {
   Gathering decisions;
 
   // One of these databases begins now. Nothing: none has begun ahead.
-  std::optional<BegunAhead> Take(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
+  std::optional<BegunAhead> TakePrestarted(const std::vector<std::string>& databases, std::chrono::milliseconds limit,
                                  std::uint64_t now_ms);
   // Whether transactions follow one another so closely that another one will.
   bool busy() const { return busy_; }
   // True: nobody is going to look after those that are not used (GiveBack) yet.
-  bool Keep(BegunAhead begun);
+  bool AddPrestarted(BegunAhead begun);
   // Those that nobody has used in time, or all; `left`: whether there are others.
   std::vector<BegunAhead> TakeUnused(std::uint64_t now_ms, bool all, bool* left);
 
@@ -79,7 +79,7 @@ class KnownLedger {
   std::deque<BegunAhead> ahead_;
   std::uint64_t last_begun_ms_ = 0;
   std::atomic<bool> busy_ = false;
-  bool looked_after_ = false;
+  bool cleanup_scheduled_ = false;
 };
 
 struct LedgerDecision {
@@ -99,7 +99,7 @@ std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::Led
 Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments& arguments, const Txn* keys,
                                   std::chrono::nanoseconds linger);
 // For the next one. Where none follows soon it is taken back.
-void KeepAhead(Client::Core& core, BegunAhead begun);
+void CachePrestarted(Client::Core& core, BegunAhead begun);
 // The client ends: on the loop.
 void ReleaseAllPrestarted(Client::Core& core);
 Reply<std::vector<txn::Entry>> ReadEntries(Client::Core& core, const std::string& id);

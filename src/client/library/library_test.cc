@@ -36,7 +36,7 @@ Message Parse(std::string_view bytes) {
 
 // A member that answers each method as a test says; what has no answer hangs. Touched on the server's thread only.
 struct Member : net::GrpcService {
-  using Answer = std::function<void(std::string_view message, net::ServerCall& call)>;
+  using Responder = std::function<void(std::string_view message, net::ServerCall& call)>;
 
   class Handler : public net::CallHandler {
    public:
@@ -44,9 +44,9 @@ struct Member : net::GrpcService {
       ++member_.open;
     }
     void OnMessage(std::string_view message) override {
-      ++member_.asked[path_];
+      ++member_.request_counts[path_];
       member_.tokens.push_back(call_.metadata("token").value_or(""));
-      if (const auto found = member_.answers.find(path_); found != member_.answers.end()) {
+      if (const auto found = member_.responders.find(path_); found != member_.responders.end()) {
         found->second(message, call_);
       }
     }
@@ -63,7 +63,7 @@ struct Member : net::GrpcService {
     return std::make_unique<Handler>(*this, path, call);
   }
 
-  void On(std::string_view path, Answer answer) { answers[std::string(path)] = std::move(answer); }
+  void On(std::string_view path, Responder responder) { responders[std::string(path)] = std::move(responder); }
   // The same answer to all.
   template <class Response>
   void Always(std::string_view path, const Response& response) {
@@ -73,8 +73,8 @@ struct Member : net::GrpcService {
     });
   }
 
-  std::map<std::string, Answer> answers;
-  std::map<std::string, int, std::less<>> asked;
+  std::map<std::string, Responder> responders;
+  std::map<std::string, int, std::less<>> request_counts;
   std::vector<std::string> tokens;
   int open = 0;
 };
@@ -106,9 +106,9 @@ TEST(ClientLibrary, ARequestGoesToTheNextMemberWhenOneCannotBeReached) {
   Client client(DeadAddress() + "," + server.address());
   EXPECT_EQ(client.Put("key", "value").value().revision, 7);
   EXPECT_EQ(client.Async(Put{"key"}).get().value().revision, 7);
-  std::promise<std::int64_t> told;
-  client.Start(Put{"key"}, [&told](Reply<Written> written) { told.set_value(written->revision); });
-  EXPECT_EQ(told.get_future().get(), 7);
+  std::promise<std::int64_t> result;
+  client.Start(Put{"key"}, [&result](Reply<Written> written) { result.set_value(written->revision); });
+  EXPECT_EQ(result.get_future().get(), 7);
 }
 
 TEST(ClientLibrary, WithoutAnyMemberTheReasonIsTold) {
@@ -150,7 +150,7 @@ TEST(ClientLibrary, OnlyAWriteThatNobodyCanHaveSeenIsSentAgain) {
     if (reads) get = client.Async(Get{"key"});
     if (!reads) put = client.Async(Put{"key"});
     const std::string_view path = reads ? client::path::kRange : client::path::kPut;
-    ASSERT_TRUE(first.Eventually([&] { return dying.asked.contains(path); }));
+    ASSERT_TRUE(first.Eventually([&] { return dying.request_counts.contains(path); }));
     first.Run([&] { first.listener().Close(); });
     if (reads) {
       EXPECT_TRUE(get.get().ok());
@@ -160,7 +160,7 @@ TEST(ClientLibrary, OnlyAWriteThatNobodyCanHaveSeenIsSentAgain) {
     ASSERT_FALSE(written.ok());
     EXPECT_EQ(written.error().code, ErrorCode::kUnavailable);
     EXPECT_TRUE(written.error().may_have_happened);
-    EXPECT_FALSE(second.Run([&] { return other.asked.contains(path); }));
+    EXPECT_FALSE(second.Run([&] { return other.request_counts.contains(path); }));
     EXPECT_TRUE(client.Put("key", "value").ok());  // a new one goes to the other member
   }
 }
@@ -375,10 +375,10 @@ TEST(ClientLibrary, AWatchWithoutEventsGoesOnBehindTheNewsOfAQuietTime) {
   ServeWatch(other, &starts, 1, false);
   net::TestServer second(&other);
   Client client(first.address() + "," + second.address());
-  std::promise<std::int64_t> told;
+  std::promise<std::int64_t> result;
   const Watcher watcher = client.Watch(
-      {"key", 5}, [&told](const Reply<Changes>& changes) { told.set_value(changes->events.at(0).item.mod_revision); });
-  EXPECT_EQ(told.get_future().get(), 501);
+      {"key", 5}, [&result](const Reply<Changes>& changes) { result.set_value(changes->events.at(0).item.mod_revision); });
+  EXPECT_EQ(result.get_future().get(), 501);
 }
 
 TEST(ClientLibrary, AWatchTellsThatItsHistoryIsCompacted) {
@@ -419,9 +419,9 @@ TEST(ClientLibrary, ALeaseIsRenewedUntilTheClusterHasLostIt) {
   Client client(server.address(), {.timeout = kLong});
   Lease lease = client.Do(KeepLease{6s}).value();
   EXPECT_EQ(lease.id(), 5);
-  std::promise<void> told;
-  const std::stop_callback on_lost(lease.lost(), [&told] { told.set_value(); });
-  told.get_future().wait();
+  std::promise<void> result;
+  const std::stop_callback on_lost(lease.lost(), [&result] { result.set_value(); });
+  result.get_future().wait();
   EXPECT_EQ(server.Run([&] { return renewals; }), 3);
 }
 
@@ -434,7 +434,7 @@ TEST(ClientLibrary, ALeaseIsGivenBackWhenItGoesAway) {
   member.Always(client::path::kLeaseRevoke, etcdserverpb::LeaseRevokeResponse());
   net::TestServer server(&member);
   const auto revoked = [&] {
-    return server.Run([&] { return member.asked[std::string(client::path::kLeaseRevoke)]; });
+    return server.Run([&] { return member.request_counts[std::string(client::path::kLeaseRevoke)]; });
   };
   Client client(server.address(), {.timeout = kLong});
   { const Lease lease = client.Do(KeepLease{60s}).value(); }
@@ -444,7 +444,7 @@ TEST(ClientLibrary, ALeaseIsGivenBackWhenItGoesAway) {
   {
     Client waiting(server.address(), {.timeout = kLong});
     for (int i = 0; i < kWaiters; ++i) (void)waiting.Async(Acquire{"lock"});
-    ASSERT_TRUE(server.Eventually([&] { return member.asked[std::string(client::path::kTxn)] == kWaiters; }));
+    ASSERT_TRUE(server.Eventually([&] { return member.request_counts[std::string(client::path::kTxn)] == kWaiters; }));
   }
   EXPECT_EQ(revoked(), 1 + kWaiters);
 }
@@ -466,7 +466,7 @@ struct LockMember : Member {
     });
   }
   void FailOnce(std::string_view path, const Status& how) {
-    On(path, [how, usual = answers[std::string(path)], failed = false](std::string_view message,
+    On(path, [how, usual = responders[std::string(path)], failed = false](std::string_view message,
                                                                        net::ServerCall& call) mutable {
       if (!std::exchange(failed, true)) return call.Finish(how);
       usual(message, call);
@@ -493,7 +493,7 @@ TEST(ClientLibrary, AnAcquireIsRepeatedUnderItsNumberAndAReleaseThatFailedMayBe)
 
 TEST(ClientLibrary, WhenALockLeavesASilentMemberOtherCallsFollow) {
   LockMember silent;
-  silent.answers.erase(std::string(client::path::kRange));
+  silent.responders.erase(std::string(client::path::kRange));
   LockMember other;
   other.Always(client::path::kLocksRenew, v1::TicketResponse());
   net::TestServer first(&silent);

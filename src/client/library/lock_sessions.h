@@ -33,9 +33,9 @@ class LockSessions {
     std::erase_if(idle_, [now](const LockSession& one) { return now >= one.renew_at(); });
     const auto found = std::find_if(idle_.begin(), idle_.end(), [ttl](const auto& one) { return one.ttl == ttl; });
     if (found == idle_.end()) return std::nullopt;
-    const LockSession taken = *found;
+    const LockSession result = *found;
     idle_.erase(found);
-    return taken;
+    return result;
   }
   void Return(const LockSession& session) { idle_.push_back(session); }
 

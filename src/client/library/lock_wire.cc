@@ -16,11 +16,11 @@ bool ReadTicket(std::string_view bytes, TicketSeen* seen) {
 
 }  // namespace
 
-std::string Encode(const AskForTicket& ask) {
-  const TakeLock& what = ask.what;
+std::string Encode(const AcquireTicketRequest& request) {
+  const TakeLock& what = request.what;
   Message out;
   out.Bytes(1, what.name).Number(2, static_cast<int>(what.mode)).Number(3, what.places).Bytes(4, what.options.owner);
-  out.Number(5, ask.session).Number(7, ask.call);
+  out.Number(5, request.session).Number(7, request.call);
   if (what.wait && what.wait->count() <= 0) out.Number(8, true);
   if (what.wait && what.wait->count() > 0) out.Number(9, what.wait->count());
   return out.Number(10, what.options.thread.value_or(0)).Take();
@@ -36,8 +36,8 @@ std::string Encode(const AwaitTicketEnd& await) {
   return Message().Bytes(1, await.name).Number(2, await.ticket).Take();
 }
 
-std::string Encode(const ShowHolder& show) {
-  return Message().Bytes(1, show.name).Number(5, 1).Take();
+std::string Encode(const HolderRequest& request) {
+  return Message().Bytes(1, request.name).Number(5, 1).Take();
 }
 
 std::string Encode(const CheckToken& check) {

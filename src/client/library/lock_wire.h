@@ -19,7 +19,7 @@ struct TicketEnd {
   std::string why;
 };
 
-struct AskForTicket {
+struct AcquireTicketRequest {
   using Result = TicketSeen;
   const TakeLock& what;
   std::int64_t session;
@@ -37,15 +37,15 @@ struct AwaitTicketEnd {
   std::string_view name;
   std::uint64_t ticket;
 };
-struct ShowHolder {
+struct HolderRequest {
   using Result = FirstHolder;
   std::string_view name;
 };
 
-std::string Encode(const AskForTicket& ask);
+std::string Encode(const AcquireTicketRequest& request);
 std::string Encode(const NameTicket& named);
 std::string Encode(const AwaitTicketEnd& await);
-std::string Encode(const ShowHolder& show);
+std::string Encode(const HolderRequest& request);
 std::string Encode(const CheckToken& check);
 std::string Encode(const GuardKeys& guard);
 std::string Encode(const UnguardKeys& unguard);

@@ -87,13 +87,13 @@ void TakeLock::Begin(Client::Core& core, Callback<Result> then, CallOptions call
   core.Begin(std::make_shared<Taking>(core, *this, std::move(then), std::move(call)));
 }
 void CheckToken::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
-  client::AskAs(core, {client::path::kLocksCheck, true}, *this, std::move(then), std::move(call));
+  client::SendWithMethod(core, {client::path::kLocksCheck, true}, *this, std::move(then), std::move(call));
 }
 void GuardKeys::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
-  client::AskAs(core, {client::path::kLocksGuard, true}, *this, std::move(then), std::move(call));
+  client::SendWithMethod(core, {client::path::kLocksGuard, true}, *this, std::move(then), std::move(call));
 }
 void UnguardKeys::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
-  client::AskAs(core, {client::path::kLocksUnguard, false}, *this, std::move(then), std::move(call));
+  client::SendWithMethod(core, {client::path::kLocksUnguard, false}, *this, std::move(then), std::move(call));
 }
 
 Reply<Grant> Lockable::Lock(CallOptions call) const {

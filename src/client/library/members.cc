@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::uint64_t kPauseNs = 100'000'000;  // after the first round of members that did not help; then longer
 constexpr std::size_t kPauseDoublings = 4;
-constexpr std::uint64_t kQuietLookFactor = 5;  // a watch alone can wait longer than a request
+constexpr std::uint64_t kIdleCheckFactor = 5;  // a watch alone can wait longer than a request
 
 std::string ProbeRequest() {
   Get any{Keys::All()};
@@ -26,15 +26,15 @@ std::string ProbeRequest() {
 
 // A call of our own.
 struct Members::Question : net::ClientCallHandler {
-  explicit Question(std::function<void(const Status&, std::string_view)> told) : then(std::move(told)) {}
-  void OnMessage(std::string_view message) override { answer = message; }
+  explicit Question(std::function<void(const Status&, std::string_view)> on_done) : then(std::move(on_done)) {}
+  void OnMessage(std::string_view message) override { response = message; }
   void OnDone(const net::CallEnd& end) override {
-    const auto tell = std::move(then);  // which may end this
-    const std::string words = std::move(answer);
-    if (tell) tell(end.status, words);
+    const auto callback = std::move(then);  // which may end this
+    const std::string words = std::move(response);
+    if (callback) callback(end.status, words);
   }
   std::function<void(const Status&, std::string_view)> then;
-  std::string answer;
+  std::string response;
 };
 
 Members::Members(net::Reactor& reactor, std::vector<Endpoint> endpoints, const quorate::ClientOptions& options)
@@ -45,7 +45,7 @@ Members::Members(net::Reactor& reactor, std::vector<Endpoint> endpoints, const q
       timeout_ns_(static_cast<std::uint64_t>(std::max<std::int64_t>(options.connect_timeout.count(), 1))),
       signed_in_(user_.empty()),
       pause_(reactor.context()),
-      look_(reactor.context()) {}
+      liveness_timer_(reactor.context()) {}
 
 Members::~Members() {
   for (const auto& question : {sign_in_.get(), probe_.get()}) {
@@ -67,9 +67,9 @@ net::ClientCall* Members::Start(std::string_view path, std::string message, net:
     if (call != nullptr) call->Send(std::move(message));
   } else {
     call = channel_->Unary(path, std::move(message), handler, timeout_ns, &metadata);
-    if (!std::exchange(asked_, true)) LookIn(timeout_ns_);
+    if (!std::exchange(recent_unary_call_, true)) ScheduleLivenessCheck(timeout_ns_);
   }
-  if (!looking_) LookIn(timeout_ns_ * kQuietLookFactor);
+  if (!looking_) ScheduleLivenessCheck(timeout_ns_ * kIdleCheckFactor);
   if (call == nullptr) Leave(link_);  // it takes no more calls
   return call;
 }
@@ -116,7 +116,7 @@ void Members::OnState(std::uint64_t link, net::ChannelState state, const Status&
 void Members::Leave(std::uint64_t link) {
   if (link != link_ || channel_ == nullptr) return;
   left_.push_back(std::move(channel_));  // not ended here: this may be one of its calls
-  if (!looking_) LookIn(timeout_ns_);
+  if (!looking_) ScheduleLivenessCheck(timeout_ns_);
   at_ = (at_ + 1) % endpoints_.size();
   ++failures_;
   if (failures_ % endpoints_.size() != 0) return Connect();
@@ -146,17 +146,17 @@ void Members::Suspect(std::uint64_t link) {
 void Members::SignIn() {
   if (sign_in_ != nullptr) return;
   sign_in_ = std::make_unique<Question>(
-      [this, link = link_](const Status& end, std::string_view answer) { OnSignedIn(link, end, answer); });
+      [this, link = link_](const Status& end, std::string_view response) { OnSignedIn(link, end, response); });
   if (channel_->Unary(path::kAuthenticate, EncodeSignIn(user_, password_), sign_in_.get(), timeout_ns_) == nullptr) {
     sign_in_ = nullptr;  // the connection is about to end
   }
 }
 
-void Members::OnSignedIn(std::uint64_t link, const Status& end, std::string_view answer) {
+void Members::OnSignedIn(std::uint64_t link, const Status& end, std::string_view response) {
   sign_in_ = nullptr;
   const bool off = end.message() == "etcdserver: authentication is not enabled";
   std::string token;
-  if (end.ok() && DecodeToken(answer, &token)) metadata_ = {{"token", token}};
+  if (end.ok() && DecodeToken(response, &token)) metadata_ = {{"token", token}};
   if (off) metadata_.clear();
   if (end.ok() || off) {
     signed_in_ = true;
@@ -189,16 +189,16 @@ void Members::Admit() {
   }
 }
 
-void Members::LookIn(std::uint64_t ns) {
+void Members::ScheduleLivenessCheck(std::uint64_t ns) {
   looking_ = true;
   received_ = channel_ == nullptr ? 0 : channel_->metrics().bytes.received;
-  look_.expires_after(std::chrono::nanoseconds(ns));
-  look_.async_wait([this](const boost::system::error_code& error) {
-    if (!error) Look();
+  liveness_timer_.expires_after(std::chrono::nanoseconds(ns));
+  liveness_timer_.async_wait([this](const boost::system::error_code& error) {
+    if (!error) CheckLiveness();
   });
 }
 
-void Members::Look() {
+void Members::CheckLiveness() {
   looking_ = false;
   if (std::exchange(silent_, false) && channel_ != nullptr) {
     failure_ = Status::Unavailable(endpoints_[at_].ToString() + " does not answer");
@@ -212,13 +212,13 @@ void Members::Look() {
     probe_ = std::make_unique<Question>([this, link = link_](const Status& end, std::string_view) {
       probe_ = nullptr;
       silent_ = end.code() == StatusCode::kDeadlineExceeded && link == link_;
-      if (silent_) LookIn(0);
+      if (silent_) ScheduleLivenessCheck(0);
     });
     if (channel_->Unary(path::kRange, ProbeRequest(), probe_.get(), timeout_ns_, &metadata_) == nullptr)
       probe_ = nullptr;
   }
-  const bool asked = std::exchange(asked_, false);
-  if (busy || !left_.empty()) LookIn(asked ? timeout_ns_ : timeout_ns_ * kQuietLookFactor);
+  const bool recent_unary_call = std::exchange(recent_unary_call_, false);
+  if (busy || !left_.empty()) ScheduleLivenessCheck(recent_unary_call ? timeout_ns_ : timeout_ns_ * kIdleCheckFactor);
 }
 
 }  // namespace quorate::client

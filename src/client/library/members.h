@@ -71,11 +71,11 @@ class Members {
   void Connect();  // if somebody waits
   void OnState(std::uint64_t link, net::ChannelState state, const Status& why);
   void SignIn();
-  void OnSignedIn(std::uint64_t link, const Status& end, std::string_view answer);
+  void OnSignedIn(std::uint64_t link, const Status& end, std::string_view response);
   void Admit();
   // Once in a while, as long as calls are open.
-  void LookIn(std::uint64_t ns);
-  void Look();
+  void ScheduleLivenessCheck(std::uint64_t ns);
+  void CheckLiveness();
 
   net::Reactor& reactor_;
   const std::vector<Endpoint> endpoints_;
@@ -90,9 +90,9 @@ class Members {
   net::CallMetadata metadata_;
   bool pausing_ = false;
   boost::asio::steady_timer pause_;
-  boost::asio::steady_timer look_;
+  boost::asio::steady_timer liveness_timer_;
   bool looking_ = false;
-  bool asked_ = false;          // a call that wants an answer was made since the last look
+  bool recent_unary_call_ = false;          // a call that wants an answer was made since the last look
   bool silent_ = false;         // the member did not answer the probe
   std::uint64_t received_ = 0;  // by the connection, at the last look
   std::unique_ptr<Question> sign_in_;

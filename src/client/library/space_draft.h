@@ -20,7 +20,7 @@ class SpaceDraft {
   Found Read(const Keys& keys, Found stored, const CommittedInSpace& from);
   void Write(const Put& put) { puts_.insert_or_assign(put.key, put); }
   void Erase(const Keys& keys);
-  void Show(FencingToken token) { fences_.push_back(std::move(token)); }
+  void AddFence(FencingToken token) { fences_.push_back(std::move(token)); }
 
   bool has_read() const { return !read_.empty(); }
   bool writes() const { return !puts_.empty() || !erased_.empty(); }

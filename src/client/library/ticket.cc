@@ -46,7 +46,7 @@ void Grant::Impl::OnBegin() {
 
 void Grant::Impl::OpenSession() {
   // Repeatable: a lease too many runs out.
-  client::AskAs(core(), {client::path::kLeaseGrant, true}, GrantLease{what_.options.ttl},
+  client::SendWithMethod(core(), {client::path::kLeaseGrant, true}, GrantLease{what_.options.ttl},
                 [self = shared_from_this(), this, sent = client::BootTime()](const Reply<LeaseLife>& lease_reply) {
                   if (ended()) return;
                   if (!lease_reply.ok()) return End(lease_reply.error());
@@ -70,14 +70,14 @@ void Grant::Impl::Listen() {
   listening_link_ = core().members().link();
   const std::stop_token replaced = listening_.get_token();
   if (!granted()) {
-    return client::AskAs(core(), {client::path::kLocksAcquire, true},
-                         client::AskForTicket{what_, session_.lease, session_.call},
+    return client::SendWithMethod(core(), {client::path::kLocksAcquire, true},
+                         client::AcquireTicketRequest{what_, session_.lease, session_.call},
                          [self = shared_from_this(), this, replaced](const Reply<client::TicketSeen>& seen) {
-                           if (!replaced.stop_requested()) OnAnswer(seen);
+                           if (!replaced.stop_requested()) OnAcquireReply(seen);
                          },
                          {kNoTimeout, replaced});
   }
-  client::AskAs(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitTicketEnd{what_.name, ticket_},
+  client::SendWithMethod(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitTicketEnd{what_.name, ticket_},
                 [self = shared_from_this(), this, replaced](const Reply<client::TicketEnd>& end) {
                   if (replaced.stop_requested()) return;
                   if (end.ok()) return End({ErrorCode::kNotFound, end->why});
@@ -86,7 +86,7 @@ void Grant::Impl::Listen() {
                 {kNoTimeout, replaced});
 }
 
-void Grant::Impl::OnAnswer(const Reply<client::TicketSeen>& seen) {
+void Grant::Impl::OnAcquireReply(const Reply<client::TicketSeen>& seen) {
   if (!seen.ok()) {
     if (seen.error().code == ErrorCode::kAlreadyExists) ReturnSession();
     return End(seen.error());
@@ -114,15 +114,15 @@ void Grant::Impl::Tick() {
   doubt_at_ = session_.doubt_at();
   lost_at_ = session_.lost_at();
   auto next = std::min({renew_at_, listen_at_, session_.lost_at()});
-  if (granted()) next = std::min(next, now + client::kBootTimeLook);
+  if (granted()) next = std::min(next, now + client::kBootTimePollInterval);
   timer_.expires_after(next - now);
   timer_.async_wait([self = shared_from_this(), this](const boost::system::error_code& error) {
     if (!error) Tick();
   });
-  if (granted()) Tell(now >= session_.doubt_at());
+  if (granted()) NotifyHolder(now >= session_.doubt_at());
 }
 
-void Grant::Impl::Tell(bool in_doubt) {
+void Grant::Impl::NotifyHolder(bool in_doubt) {
   if (then_) {
     if (in_doubt) return;
     return std::exchange(then_,
@@ -138,15 +138,15 @@ void Grant::Impl::Renew() {
   renewing_link_ = core().members().link();
   const auto sent = client::BootTime();
   renew_at_ = sent + session_.ttl / kRenewalTriesPerTtl;
-  const auto answered = [self = shared_from_this(), this, sent](const auto& reply) {
+  const auto on_reply = [self = shared_from_this(), this, sent](const auto& reply) {
     OnRenewal(sent, reply.ok() ? nullptr : &reply.error());
   };
   // The acquire of one who waits may not have arrived yet, so there is no ticket to name.
-  if (granted()) return client::AskAs(core(), {client::path::kLocksRenew, true}, named(), answered, {session_.ttl});
-  client::Ask(core(), RenewLease{session_.lease},
-              [answered](Reply<LeaseLife> lease_reply) {
+  if (granted()) return client::SendWithMethod(core(), {client::path::kLocksRenew, true}, named(), on_reply, {session_.ttl});
+  client::SendRequest(core(), RenewLease{session_.lease},
+              [on_reply](Reply<LeaseLife> lease_reply) {
                 if (lease_reply.ok() && lease_reply->left.count() <= 0) lease_reply = Error{ErrorCode::kNotFound, "its session has ended"};
-                answered(lease_reply);
+                on_reply(lease_reply);
               },
               {session_.ttl});
 }
@@ -180,7 +180,7 @@ void Grant::Impl::OnEnd(const Error* why) {
 }
 
 void Grant::Impl::SendRelease(Callback<Done> then) {
-  client::AskAs(core(), {client::path::kLocksRelease, true, true}, named(), std::move(then));
+  client::SendWithMethod(core(), {client::path::kLocksRelease, true, true}, named(), std::move(then));
 }
 
 void Grant::Impl::ReturnSession() {
@@ -194,12 +194,12 @@ Reply<Done> Grant::Impl::Release() {
   });
   if (lost_.stop_requested()) return why_lost_;
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
-  auto answer = promise->get_future();
+  auto result = promise->get_future();
   SendRelease([self = shared_from_this(), this, promise](Reply<Done> done) {
     if (done.ok()) ReturnSession();
     promise->set_value(std::move(done));
   });
-  return core().on_loop() ? Done{} : answer.get();
+  return core().on_loop() ? Done{} : result.get();
 }
 
 Grant::State Grant::Impl::state() const {

@@ -37,12 +37,12 @@ class Grant::Impl final : public Client::Core::Operation {
   void ReturnSession();
   void Enter(const client::LockSession& session);
   void Listen();  // for the grant, then for the end
-  void OnAnswer(const Reply<client::TicketSeen>& seen);
+  void OnAcquireReply(const Reply<client::TicketSeen>& seen);
   void Tick();  // does what is due, and sets the timer
   bool EndIfLate();
   void Renew();
   void OnRenewal(std::chrono::nanoseconds sent, const Error* failure);
-  void Tell(bool in_doubt);
+  void NotifyHolder(bool in_doubt);
   void SendRelease(Callback<Done> then);
   bool granted() const { return ticket_ != 0; }
   client::NameTicket named() const { return {what_.name, ticket_, session_.lease, session_.call}; }

@@ -56,11 +56,11 @@ class OneTry final : public Draft {
       places.emplace_back(part - read.parts.begin(), part->txn.then_steps.size());
       part->txn.then_steps.push_back({quorate::Get{keys}});
     }
-    const Reply<CommittedAcross> answer = Send(std::move(read));
-    if (!answer.ok() || !answer->succeeded) Leave(answer);
+    const Reply<CommittedAcross> reply = Send(std::move(read));
+    if (!reply.ok() || !reply->succeeded) Leave(reply);
     std::vector<Found> found;
     for (std::size_t i = 0; i < wanted.size(); ++i) {
-      const CommittedInSpace& part = answer->parts[places[i].first];
+      const CommittedInSpace& part = reply->parts[places[i].first];
       if (part.results_lost) Leave(Error{ErrorCode::kResourceExhausted, "that is too much to read in one request"});
       found.push_back(spaces_[wanted[i].space].Read(wanted[i].keys, part.at<Found>(places[i].second), part));
     }
@@ -71,7 +71,7 @@ class OneTry final : public Draft {
     spaces_[space].Write({key, std::move(value), lease});
   }
   void Delete(const std::string& space, const Keys& keys) override { spaces_[space].Erase(keys); }
-  void Fence(const std::string& space, FencingToken token) override { spaces_[space].Show(std::move(token)); }
+  void Fence(const std::string& space, FencingToken token) override { spaces_[space].AddFence(std::move(token)); }
 
  private:
   struct Over {};  // no std::exception: it passes the body's own handlers

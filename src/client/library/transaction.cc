@@ -75,9 +75,9 @@ DatabaseAnswer Wait(const Database::Answer& answer) {
 }
 // From the last that was asked to the first, which has mostly answered by then: the thread sleeps once.
 std::vector<DatabaseAnswer> WaitForAll(const std::vector<Database::Answer>& answers) {
-  std::vector<DatabaseAnswer> said(answers.size());
-  for (std::size_t i = answers.size(); i-- > 0;) said[i] = Wait(answers[i]);
-  return said;
+  std::vector<DatabaseAnswer> results(answers.size());
+  for (std::size_t i = answers.size(); i-- > 0;) results[i] = Wait(answers[i]);
+  return results;
 }
 
 }  // namespace
@@ -103,26 +103,26 @@ class Transaction::Impl {
 
  private:
   std::optional<Error> Check(const std::vector<Participant>& databases);
-  std::optional<Error> AskToBegin();
+  std::optional<Error> BeginInLedger();
   std::optional<Error> StartAll(const std::string& service);
   Ended EndAlone(const Txn* keys);
   Ended EndPlain(const Txn* keys);
   Ended EndWithLedger(const Txn* keys);
   void GoOn(const Txn* keys);
-  Database::Answer Tell(const txn::StepRequest& order);
-  txn::Said Hear(const txn::StepRequest& order, const DatabaseAnswer& answer);
-  void AskLedger(const txn::StepRequest& order, const Txn* keys);
+  Database::Answer SendToDatabase(const txn::StepRequest& order);
+  txn::StepResult OnDatabaseAnswer(const txn::StepRequest& order, const DatabaseAnswer& answer);
+  void DecideInLedger(const txn::StepRequest& order, const Txn* keys);
   txn::BeginArguments BeginningOf(std::string id, std::vector<std::string> names, std::uint64_t now_ms,
                                   milliseconds ahead) const {
     return {std::move(id), std::move(names), now_ms,
             now_ms + static_cast<std::uint64_t>((options_.limit + ahead).count()), own_id_};
   }
   void Because(const std::string& why) {
-    if (told_.why.empty()) told_.why = why;
+    if (result_.why.empty()) result_.why = why;
   }
   void NoteRemainingChanges(const std::string& database, const DatabaseAnswer& rolled_back) {
     if (rolled_back.word != Word::kYes || rolled_back.why.empty()) return;
-    told_.why += (told_.why.empty() ? "" : "; ") + database + ": " + rolled_back.why;
+    result_.why += (result_.why.empty() ? "" : "; ") + database + ": " + rolled_back.why;
   }
 
   const std::shared_ptr<Client::Core> core_;
@@ -136,7 +136,7 @@ class Transaction::Impl {
   std::optional<txn::StepRequest> begin_;  // answered when the ledger's word is wanted
   std::function<Reply<txn::Entry>()> begun_;
   std::chrono::nanoseconds linger_{0};  // of its decision: short where the databases are quick
-  Ended told_;
+  Ended result_;
   std::optional<Ended> ended_;
 };
 
@@ -163,20 +163,20 @@ std::optional<Error> Transaction::Impl::Begin(const std::vector<Participant>& da
   if (!wrong && options_.one_phase) {
     wrong = StartAll(kNobody);
   } else if (!wrong && (!databases_.empty() || own_id_)) {
-    wrong = AskToBegin();
+    wrong = BeginInLedger();
   }
   if (wrong && !ended_) ended_.emplace();  // nothing is left to roll back
   return wrong;
 }
 
-std::optional<Error> Transaction::Impl::AskToBegin() {
+std::optional<Error> Transaction::Impl::BeginInLedger() {
   const Reply<txn::LedgerIdentity> identity = client::Identify(*core_);
   if (!identity.ok()) return identity.error();
   std::vector<std::string> names;
   names.reserve(databases_.size());
   for (const auto& [name, database] : databases_) names.push_back(name);
   if (!own_id_) {
-    if (auto ahead = core_->ledger.Take(names, options_.limit, began_ms_)) {
+    if (auto ahead = core_->ledger.TakePrestarted(names, options_.limit, began_ms_)) {
       options_.id = std::move(ahead->id);
       begun_ = [] { return txn::Entry(); };
     }
@@ -209,11 +209,11 @@ std::optional<Error> Transaction::Impl::StartAll(const std::string& service) {
   }
   std::optional<Error> wrong;
   auto database = databases_.begin();
-  for (const DatabaseAnswer& said : WaitForAll(answers)) {
+  for (const DatabaseAnswer& result : WaitForAll(answers)) {
     const std::string& name = database++->first;
-    if (said.word == Word::kYes || wrong) continue;
-    wrong = Error{said.word == Word::kNo ? ErrorCode::kFailedPrecondition : ErrorCode::kUnavailable,
-                  name + ": " + said.why};
+    if (result.word == Word::kYes || wrong) continue;
+    wrong = Error{result.word == Word::kNo ? ErrorCode::kFailedPrecondition : ErrorCode::kUnavailable,
+                  name + ": " + result.why};
   }
   if (wrong) End(nullptr, wrong->text);
   return wrong;
@@ -232,83 +232,83 @@ const Ended& Transaction::Impl::End(const Txn* keys, std::string why) {
     why = "with keys there are two phases";
   }
   if (!why.empty()) keys = nullptr;
-  told_.why = std::move(why);
+  result_.why = std::move(why);
   ended_ = options_.one_phase ? EndAlone(keys) : steps_ ? EndWithLedger(keys) : EndPlain(keys);
   return *ended_;
 }
 
 Ended Transaction::Impl::EndPlain(const Txn* keys) {
-  told_.outcome = Outcome::kAborted;
-  if (keys == nullptr) return std::move(told_);
+  result_.outcome = Outcome::kAborted;
+  if (keys == nullptr) return std::move(result_);
   std::promise<Reply<Committed>> promise;
-  client::Ask(*core_, *keys, [&promise](Reply<Committed> reply) { promise.set_value(std::move(reply)); });
+  client::SendRequest(*core_, *keys, [&promise](Reply<Committed> reply) { promise.set_value(std::move(reply)); });
   Reply<Committed> reply = promise.get_future().get();
   if (!reply.ok()) {
-    told_.why = reply.error().text;
-    if (reply.error().may_have_happened) told_.outcome = Outcome::kUnknown;
+    result_.why = reply.error().text;
+    if (reply.error().may_have_happened) result_.outcome = Outcome::kUnknown;
   } else if (reply->succeeded) {
-    told_.outcome = Outcome::kCommitted;
-    told_.results = std::move(reply->results);
+    result_.outcome = Outcome::kCommitted;
+    result_.results = std::move(reply->results);
   } else {
-    told_.conditions_failed = true;
-    told_.why = "its conditions did not hold";
+    result_.conditions_failed = true;
+    result_.why = "its conditions did not hold";
   }
-  return std::move(told_);
+  return std::move(result_);
 }
 
 Ended Transaction::Impl::EndAlone(const Txn* keys) {
   const auto& [name, database] = *databases_.begin();
-  const DatabaseAnswer said = Wait(keys == nullptr ? database->RollBack() : database->CommitAlone());
-  told_.outcome = keys == nullptr || said.word == Word::kNo ? Outcome::kAborted
-                  : said.word == Word::kUnknown             ? Outcome::kUnknown
+  const DatabaseAnswer result = Wait(keys == nullptr ? database->RollBack() : database->CommitAlone());
+  result_.outcome = keys == nullptr || result.word == Word::kNo ? Outcome::kAborted
+                  : result.word == Word::kUnknown             ? Outcome::kUnknown
                                                             : Outcome::kCommitted;
-  if (keys == nullptr) NoteRemainingChanges(name, said);
-  if (!said.why.empty()) Because(name + ": " + said.why);
-  return std::move(told_);
+  if (keys == nullptr) NoteRemainingChanges(name, result);
+  if (!result.why.empty()) Because(name + ": " + result.why);
+  return std::move(result_);
 }
 
 Ended Transaction::Impl::EndWithLedger(const Txn* keys) {
   if (keys == nullptr) steps_->GiveUp();  // nothing is prepared: the store is told once, and need not hear it
-  for (const txn::StepRequest& order : working_) steps_->On(order, keys == nullptr ? txn::Said::kNo : txn::Said::kYes);
+  for (const txn::StepRequest& order : working_) steps_->On(order, keys == nullptr ? txn::StepResult::kNo : txn::StepResult::kYes);
   GoOn(keys);  // rolls back at once, whether or not the store has answered
   Reply<txn::Entry> begun = !own_id_ ? begun_() : Reply<txn::Entry>(txn::Entry());
   if (!begun.ok()) Because(begun.error().text);
-  steps_->On(*begin_, begun.ok() ? txn::Said::kYes : txn::Said::kNo);
+  steps_->On(*begin_, begun.ok() ? txn::StepResult::kYes : txn::StepResult::kNo);
   GoOn(keys);
-  told_.outcome = steps_->outcome() == txn::Outcome::kCommit  ? Outcome::kCommitted
+  result_.outcome = steps_->outcome() == txn::Outcome::kCommit  ? Outcome::kCommitted
                   : steps_->outcome() == txn::Outcome::kAbort ? Outcome::kAborted
                                                               : Outcome::kUnknown;
-  if (keys == nullptr && told_.outcome == Outcome::kUnknown) told_.outcome = Outcome::kAborted;  // nothing was prepared
-  if (told_.committed()) told_.why.clear();
-  return std::move(told_);
+  if (keys == nullptr && result_.outcome == Outcome::kUnknown) result_.outcome = Outcome::kAborted;  // nothing was prepared
+  if (result_.committed()) result_.why.clear();
+  return std::move(result_);
 }
 
 // Carries out what the core wants: databases side by side, and the ledger.
 void Transaction::Impl::GoOn(const Txn* keys) {
   for (std::vector<txn::StepRequest> orders = steps_->Next(); !orders.empty(); orders = steps_->Next()) {
     const bool prepares = orders.front().step == txn::Step::kPrepare;
-    const auto asked_at = std::chrono::steady_clock::now();
+    const auto start = std::chrono::steady_clock::now();
     if (prepares) ++core_->ledger.decisions.preparing;
     std::vector<Database::Answer> answers;
     for (const txn::StepRequest& order : orders) {
-      if (!order.database.empty()) answers.push_back(Try([&] { return Tell(order); }));
+      if (!order.database.empty()) answers.push_back(Try([&] { return SendToDatabase(order); }));
     }
     for (const txn::StepRequest& order : orders) {
-      if (order.database.empty()) AskLedger(order, keys);
+      if (order.database.empty()) DecideInLedger(order, keys);
     }
-    const std::vector<DatabaseAnswer> said = WaitForAll(answers);
+    const std::vector<DatabaseAnswer> results = WaitForAll(answers);
     if (prepares) {
       --core_->ledger.decisions.preparing;
-      linger_ = std::min<std::chrono::nanoseconds>((std::chrono::steady_clock::now() - asked_at) / 2, kLingerMax);
+      linger_ = std::min<std::chrono::nanoseconds>((std::chrono::steady_clock::now() - start) / 2, kLingerMax);
     }
-    auto answer = said.begin();
+    auto answer = results.begin();
     for (const txn::StepRequest& order : orders) {
-      if (!order.database.empty()) steps_->On(order, Hear(order, *answer++));
+      if (!order.database.empty()) steps_->On(order, OnDatabaseAnswer(order, *answer++));
     }
   }
 }
 
-Database::Answer Transaction::Impl::Tell(const txn::StepRequest& order) {
+Database::Answer Transaction::Impl::SendToDatabase(const txn::StepRequest& order) {
   Database& database = *databases_.at(order.database);
   switch (order.step) {
     case txn::Step::kPrepare:
@@ -320,24 +320,24 @@ Database::Answer Transaction::Impl::Tell(const txn::StepRequest& order) {
   }
 }
 
-txn::Said Transaction::Impl::Hear(const txn::StepRequest& order, const DatabaseAnswer& answer) {
+txn::StepResult Transaction::Impl::OnDatabaseAnswer(const txn::StepRequest& order, const DatabaseAnswer& answer) {
   if (order.step == txn::Step::kRollBack) NoteRemainingChanges(order.database, answer);
   if (answer.word == Word::kNo || answer.word == Word::kUnknown) {
-    if (order.step != txn::Step::kPrepare) told_.pending.push_back(order.database);
+    if (order.step != txn::Step::kPrepare) result_.pending.push_back(order.database);
     Because(order.database + ": " + answer.why);
   }
-  constexpr txn::Said kSaid[] = {txn::Said::kYes, txn::Said::kNo, txn::Said::kOnlyRead, txn::Said::kUnknown};
-  return kSaid[static_cast<std::size_t>(answer.word)];
+  constexpr txn::StepResult kStepResults[] = {txn::StepResult::kYes, txn::StepResult::kNo, txn::StepResult::kOnlyRead, txn::StepResult::kUnknown};
+  return kStepResults[static_cast<std::size_t>(answer.word)];
 }
 
-void Transaction::Impl::AskLedger(const txn::StepRequest& order, const Txn* keys) {
+void Transaction::Impl::DecideInLedger(const txn::StepRequest& order, const Txn* keys) {
   const bool commit = order.step == txn::Step::kDecide;
   txn::DecideArguments arguments{.id = id(),
                                  .attempt = attempt_,
                                  .wanted = commit ? txn::Outcome::kCommit : txn::Outcome::kAbort,
                                  .with_program = commit,
                                  .digest = commit ? txn::DigestOf(client::EncodeDecided(*keys)) : "",
-                                 .why = commit ? "" : told_.why.substr(0, kWhyMax),
+                                 .why = commit ? "" : result_.why.substr(0, kWhyMax),
                                  .now_ms = WallMs()};
   if (commit && !own_id_ && keys->then_steps.size() < kStepsMax && core_->ledger.busy()) {
     std::vector<std::string> names;
@@ -348,20 +348,20 @@ void Transaction::Impl::AskLedger(const txn::StepRequest& order, const Txn* keys
   Reply<client::LedgerDecision> decided = client::DecideEntry(*core_, arguments, commit ? keys : nullptr, linger_);
   if (arguments.next && (!decided.ok() || decided->next_begun)) {
     // Without an answer it may have begun: then it is taken back.
-    client::KeepAhead(
+    client::CachePrestarted(
         *core_, {arguments.next->id, arguments.next->databases, options_.limit, decided.ok() ? arguments.now_ms : 0});
   }
   if (decided.ok()) {
-    told_.conditions_failed = decided->conditions_failed;
+    result_.conditions_failed = decided->conditions_failed;
     if (decided->conditions_failed) Because("its conditions did not hold");
-    if (commit) told_.results = std::move(decided->results);
+    if (commit) result_.results = std::move(decided->results);
     return steps_->OnOutcome(order, decided->outcome);
   }
   Because(decided.error().text);
-  if (!LeavesOpen(decided.error().code)) return steps_->On(order, txn::Said::kNo);
+  if (!LeavesOpen(decided.error().code)) return steps_->On(order, txn::StepResult::kNo);
   // Twice its limit: by then recovery has aborted what was not decided, and the store would have said so.
   if (WallMs() > began_ms_ + 2 * static_cast<std::uint64_t>(options_.limit.count())) steps_->GiveUp();
-  steps_->On(order, txn::Said::kUnknown);
+  steps_->On(order, txn::StepResult::kUnknown);
   std::this_thread::sleep_for(kPause);
 }
 

@@ -57,8 +57,8 @@ class RunningWatch final : public Client::Core::Operation, public net::ClientCal
     const Changes& changes = news.changes;
     if (!changes.events.empty()) {
       what_.from_revision = changes.events.back().item.mod_revision + 1;
-      const auto tell = on_changes_;  // it may end this
-      return (*tell)(std::move(news.changes));
+      const auto callback = on_changes_;  // it may end this
+      return (*callback)(std::move(news.changes));
     }
     // Of a watch that begins with the past, the first word says nothing about how far it is.
     if (!news.created || what_.from_revision == 0) {
@@ -96,8 +96,8 @@ class RunningWatch final : public Client::Core::Operation, public net::ClientCal
   void OnEnd(const Error* why) override {
     core().members().Forget(this);
     if (call_ != nullptr) call_->Cancel();
-    const auto tell = std::exchange(on_changes_, nullptr);
-    if (why != nullptr) (*tell)(*why);
+    const auto callback = std::exchange(on_changes_, nullptr);
+    if (why != nullptr) (*callback)(*why);
   }
   bool lingers() const override { return call_ != nullptr; }
 
@@ -122,7 +122,7 @@ std::shared_ptr<Client::Core::Operation> BeginWatch(Client::Core& core, Watch wh
 class Watcher::Impl {
  public:
   explicit Impl(std::shared_ptr<Client::Core> core) : core_(std::move(core)) {}
-  void Follow(std::shared_ptr<Client::Core::Operation> operation) { operation_ = std::move(operation); }
+  void SetOperation(std::shared_ptr<Client::Core::Operation> operation) { operation_ = std::move(operation); }
 
   void Add(Reply<Changes> changes) {
     const std::lock_guard lock(mutex_);
@@ -174,7 +174,7 @@ Reply<Changes> Watcher::Next(std::chrono::nanoseconds timeout) {
 Watcher Client::Watch(quorate::Watch what) {
   const auto impl = std::make_shared<Watcher::Impl>(core_);
   // Its callback knows it weakly: else the two would keep each other.
-  impl->Follow(client::BeginWatch(*core_, std::move(what), [weak = std::weak_ptr(impl)](Reply<Changes> changes) {
+  impl->SetOperation(client::BeginWatch(*core_, std::move(what), [weak = std::weak_ptr(impl)](Reply<Changes> changes) {
     if (const auto shared = weak.lock()) shared->Add(std::move(changes));
   }));
   return Watcher(impl);
@@ -182,7 +182,7 @@ Watcher Client::Watch(quorate::Watch what) {
 
 Watcher Client::Watch(quorate::Watch what, Callback<Changes> on_changes) {
   const auto impl = std::make_shared<Watcher::Impl>(core_);
-  impl->Follow(client::BeginWatch(*core_, std::move(what), std::move(on_changes)));
+  impl->SetOperation(client::BeginWatch(*core_, std::move(what), std::move(on_changes)));
   return Watcher(impl);
 }
 

@@ -40,11 +40,11 @@ bool ReadEvent(std::string_view bytes, Event* event) {
 bool ReadCommitted(std::string_view bytes, Committed* committed, int depth);
 
 bool ReadStep(std::string_view bytes, StepResult* result, int depth) {
-  return ForEachField(bytes, [result, depth](const Field& answer) {
-    if (answer.number == 1) return Decode(answer.bytes, &result->answer.emplace<Found>());
-    if (answer.number == 2) return Decode(answer.bytes, &result->answer.emplace<Written>());
-    if (answer.number == 3) return Decode(answer.bytes, &result->answer.emplace<Deleted>());
-    if (answer.number == 4) return ReadCommitted(answer.bytes, &result->answer.emplace<Committed>(), depth + 1);
+  return ForEachField(bytes, [result, depth](const Field& field) {
+    if (field.number == 1) return Decode(field.bytes, &result->answer.emplace<Found>());
+    if (field.number == 2) return Decode(field.bytes, &result->answer.emplace<Written>());
+    if (field.number == 3) return Decode(field.bytes, &result->answer.emplace<Deleted>());
+    if (field.number == 4) return ReadCommitted(field.bytes, &result->answer.emplace<Committed>(), depth + 1);
     return true;
   });
 }

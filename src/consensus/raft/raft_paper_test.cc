@@ -28,25 +28,25 @@ VoteRequest AskVote(std::uint64_t last, std::uint64_t last_term, Campaign campai
 
 TEST(RaftPaper51, ANewerTermIsAdoptedInAnyRole) {
   Subject follower(3, 2);
-  follower.Hear(2, 5, Append(0, 0));
+  follower.Deliver(2, 5, Append(0, 0));
   EXPECT_EQ(follower.term(), 5u);
 
   Subject candidate(3, 2);
   while (candidate.role() != Role::kCandidate) candidate.Tick(1);
-  candidate.Hear(2, 5, VoteReply{false, false});
+  candidate.Deliver(2, 5, VoteReply{false, false});
   EXPECT_EQ(candidate.role(), Role::kFollower);
   EXPECT_EQ(candidate.term(), 5u);
 
   Subject leader(3);
   leader.Elect();
-  leader.Hear(2, 9, HeartbeatReply{});
+  leader.Deliver(2, 9, HeartbeatReply{});
   EXPECT_EQ(leader.role(), Role::kFollower);
   EXPECT_EQ(leader.term(), 9u);
 }
 
 TEST(RaftPaper51, ARequestOfAnOlderTermIsRefusedWithTheNewerOne) {
   Subject node(3, 4);
-  node.Hear(2, 3, Append(0, 0, {MakeEntry(1, 3)}));
+  node.Deliver(2, 3, Append(0, 0, {MakeEntry(1, 3)}));
   EXPECT_TRUE(node.log().empty());
   EXPECT_EQ(node.leadership().leader, std::nullopt);
   EXPECT_EQ(node.LatestTerm(), Term(4));
@@ -54,13 +54,13 @@ TEST(RaftPaper51, ARequestOfAnOlderTermIsRefusedWithTheNewerOne) {
 
 TEST(RaftPaper51, TermAndVoteSurviveARestart) {
   Subject node(3, 1);
-  node.Hear(2, 3, AskVote(0, 0));
+  node.Deliver(2, 3, AskVote(0, 0));
   node.Restart();
   EXPECT_EQ(node.term(), 3u);
   node.Forget();
-  node.Hear(3, 3, AskVote(0, 0));
+  node.Deliver(3, 3, AskVote(0, 0));
   EXPECT_THAT(node.Sent<VoteReply>(), testing::ElementsAre(VoteReply{false, false}));
-  node.Hear(2, 3, AskVote(0, 0));
+  node.Deliver(2, 3, AskVote(0, 0));
   EXPECT_THAT(node.Sent<VoteReply>(2), testing::ElementsAre(VoteReply{false, true}));
 }
 
@@ -70,7 +70,7 @@ TEST(RaftPaper52, ANodeStartsAsFollowerAndStaysOneWhileItHearsFromALeader) {
   Subject node(3);
   EXPECT_EQ(node.role(), Role::kFollower);
   for (std::uint64_t round = 0; round < 20; ++round) {
-    node.Hear(2, 1, Heartbeat{});
+    node.Deliver(2, 1, Heartbeat{});
     node.Tick(kElectionTicks - 1);
   }
   EXPECT_EQ(node.role(), Role::kFollower);
@@ -93,7 +93,7 @@ TEST(RaftPaper52, ACandidateEntersANewTermVotesForItselfAndAsksTheOthersOnceThat
   while (node.role() != Role::kCandidate) node.Tick(1);
   EXPECT_EQ(node.term(), 1u) << "a pre-vote enters no term";
   node.Forget();
-  node.Hear(2, 2, VoteReply{true, true});
+  node.Deliver(2, 2, VoteReply{true, true});
   EXPECT_EQ(node.term(), 2u);
   EXPECT_EQ(node.hard_state().vote, ReplicaId(1));
   EXPECT_EQ(node.Sent<VoteRequest>().size(), 2u);
@@ -104,10 +104,10 @@ TEST(RaftPaper52, AMajorityOfVotesElectsAndAMajorityOfRefusalsDoesNot) {
   const auto outcome = [](std::vector<bool> answers) {
     Subject node(5, 1);
     while (node.role() != Role::kCandidate) node.Tick(1);
-    node.Hear(2, 2, VoteReply{true, true});
-    node.Hear(3, 2, VoteReply{true, true});
+    node.Deliver(2, 2, VoteReply{true, true});
+    node.Deliver(3, 2, VoteReply{true, true});
     node.Persist();
-    for (std::size_t i = 0; i < answers.size(); ++i) node.Hear(2 + i, 2, VoteReply{false, answers[i]});
+    for (std::size_t i = 0; i < answers.size(); ++i) node.Deliver(2 + i, 2, VoteReply{false, answers[i]});
     return node.role();
   };
   EXPECT_EQ(outcome({true}), Role::kCandidate);
@@ -119,8 +119,8 @@ TEST(RaftPaper52, AMajorityOfVotesElectsAndAMajorityOfRefusalsDoesNot) {
 TEST(RaftPaper52, TheOwnVoteCountsOnlyOnceItIsDurable) {
   Subject node(3, 1);
   while (node.role() != Role::kCandidate) node.Tick(1);
-  node.Hear(2, 2, VoteReply{true, true});
-  node.Hear(2, 2, VoteReply{false, true});
+  node.Deliver(2, 2, VoteReply{true, true});
+  node.Deliver(2, 2, VoteReply{false, true});
   EXPECT_EQ(node.role(), Role::kCandidate);
   node.Persist();
   EXPECT_EQ(node.role(), Role::kLeader);
@@ -129,31 +129,31 @@ TEST(RaftPaper52, TheOwnVoteCountsOnlyOnceItIsDurable) {
 TEST(RaftPaper52, AVoteRepeatedByOneVoterCountsOnce) {
   Subject node(5, 1);
   while (node.role() != Role::kCandidate) node.Tick(1);
-  node.Hear(2, 2, VoteReply{true, true});
-  node.Hear(3, 2, VoteReply{true, true});
+  node.Deliver(2, 2, VoteReply{true, true});
+  node.Deliver(3, 2, VoteReply{true, true});
   node.Persist();
-  node.Hear(2, 2, VoteReply{false, true});
-  node.Hear(2, 2, VoteReply{false, true});
+  node.Deliver(2, 2, VoteReply{false, true});
+  node.Deliver(2, 2, VoteReply{false, true});
   EXPECT_EQ(node.role(), Role::kCandidate);
 }
 
 TEST(RaftPaper52, OneVotePerTermFirstComeFirstServedAndSentOnceItIsDurable) {
   Subject node(3, 1);
-  node.Hear(2, 2, AskVote(0, 0));
+  node.Deliver(2, 2, AskVote(0, 0));
   EXPECT_THAT(node.Sent<VoteReply>(2), testing::ElementsAre(VoteReply{false, true}));
   EXPECT_EQ(node.LatestAfter(), node.written());
-  node.Hear(3, 2, AskVote(0, 0));
+  node.Deliver(3, 2, AskVote(0, 0));
   EXPECT_THAT(node.Sent<VoteReply>(3), testing::ElementsAre(VoteReply{false, false}));
-  node.Hear(2, 2, AskVote(0, 0));
+  node.Deliver(2, 2, AskVote(0, 0));
   EXPECT_EQ(node.Sent<VoteReply>(2).back(), (VoteReply{false, true})) << "a repeated request is answered alike";
 }
 
 TEST(RaftPaper52, ACandidateThatHearsTheTermsLeaderFollowsIt) {
   Subject node(3, 1);
   while (node.role() != Role::kCandidate) node.Tick(1);
-  node.Hear(2, 2, VoteReply{true, true});
+  node.Deliver(2, 2, VoteReply{true, true});
   ASSERT_EQ(node.term(), 2u);
-  node.Hear(3, 2, Append(0, 0));
+  node.Deliver(3, 2, Append(0, 0));
   EXPECT_EQ(node.role(), Role::kFollower);
   EXPECT_EQ(node.leadership().leader, ReplicaId(3));
 }
@@ -173,7 +173,7 @@ TEST(RaftPaper53, ALeaderAppendsAndReplicatesAtOnceWithThePrecedingEntrysIndexAn
   Subject node(3, 1, {1, 1});
   node.Elect();
   node.Persist();
-  node.Hear(2, 2, AppendReply{LogIndex(3)});
+  node.Deliver(2, 2, AppendReply{LogIndex(3)});
   node.Forget();
   node.Propose("x");
   ASSERT_EQ(node.Sent<AppendRequest>(2).size(), 1u);
@@ -188,11 +188,11 @@ TEST(RaftPaper53, AnEntryIsCommittedOnceAMajorityHasItDurably) {
   Subject node(5);
   node.Elect();
   node.Persist();
-  for (const std::uint64_t peer : {2, 3}) node.Hear(peer, 1, AppendReply{LogIndex(1)});
+  for (const std::uint64_t peer : {2, 3}) node.Deliver(peer, 1, AppendReply{LogIndex(1)});
   node.Propose("x");
   node.Forget();
-  node.Hear(2, 1, AppendReply{LogIndex(2)});
-  node.Hear(3, 1, AppendReply{LogIndex(2)});
+  node.Deliver(2, 1, AppendReply{LogIndex(2)});
+  node.Deliver(3, 1, AppendReply{LogIndex(2)});
   EXPECT_TRUE(node.Decided().empty()) << "the leader's own disk has not finished";
   node.Persist();
   EXPECT_THAT(node.Decided(), testing::ElementsAre(2));
@@ -203,14 +203,14 @@ TEST(RaftPaper53, CommittingAnEntryCommitsWhatPrecedesIt) {
   node.Elect();
   node.Persist();
   node.Forget();
-  node.Hear(2, 3, AppendReply{LogIndex(3)});
+  node.Deliver(2, 3, AppendReply{LogIndex(3)});
   EXPECT_THAT(node.Decided(), testing::ElementsAre(1, 2, 3));
 }
 
 TEST(RaftPaper53, AFollowerRefusesWhatDoesNotFollowOnItsLog) {
   Subject node(3, 2, {1, 2});
-  node.Hear(2, 3, Append(3, 3, {MakeEntry(4, 3)}));
-  node.Hear(2, 3, Append(2, 1, {MakeEntry(3, 3)}));
+  node.Deliver(2, 3, Append(3, 3, {MakeEntry(4, 3)}));
+  node.Deliver(2, 3, Append(2, 1, {MakeEntry(3, 3)}));
   EXPECT_THAT(node.Sent<AppendReject>(), testing::ElementsAre(AppendReject{LogIndex(3), LogIndex(2), Term(2)},
                                                               AppendReject{LogIndex(2), LogIndex(1), Term(1)}));
   EXPECT_THAT(node.LogTerms(), testing::ElementsAre(1, 2));
@@ -230,34 +230,34 @@ TEST(RaftPaper53, AConflictingEntryGoesWithAllThatFollowIt) {
            {2, 2, {}, {1, 2}},
        }) {
     Subject node(3, 4, {1, 2});
-    node.Hear(2, 5, Append(c.prev, c.prev_term, c.entries));
+    node.Deliver(2, 5, Append(c.prev, c.prev_term, c.entries));
     EXPECT_EQ(node.LogTerms(), c.result);
   }
 }
 
 TEST(RaftPaper53, ALateOrRepeatedAppendTakesNothingAway) {
   Subject node(3, 1);
-  node.Hear(2, 1, Append(0, 0, {MakeEntry(1, 1), MakeEntry(2, 1), MakeEntry(3, 1)}));
-  node.Hear(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
+  node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1), MakeEntry(2, 1), MakeEntry(3, 1)}));
+  node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
   EXPECT_THAT(node.LogTerms(), testing::ElementsAre(1, 1, 1));
 }
 
 TEST(RaftPaper53, AFollowerAcknowledgesOnceItsDiskHasFinished) {
   Subject node(3, 1);
-  node.Hear(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
+  node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
   EXPECT_THAT(node.Sent<AppendReply>(), testing::ElementsAre(AppendReply{LogIndex(1)}));
   EXPECT_EQ(node.LatestAfter(), node.written());
 }
 
 TEST(RaftPaper53, AFollowerCommitsOnlyWhatTheMessageHasVerified) {
   Subject node(3, 1, {1, 1, 1});
-  node.Hear(2, 2, Append(1, 1, {}, 3));
+  node.Deliver(2, 2, Append(1, 1, {}, 3));
   EXPECT_THAT(node.Decided(), testing::ElementsAre(1)) << "figure 2, step 5: min(leaderCommit, last new entry)";
 }
 
 TEST(RaftPaper53, AFollowerExecutesOnlyWhatIsDurableHere) {
   Subject node(3, 1);
-  node.Hear(2, 1, Append(0, 0, {MakeEntry(1, 1)}, 1));
+  node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1)}, 1));
   EXPECT_TRUE(node.Decided().empty());
   node.Persist();
   EXPECT_THAT(node.Decided(), testing::ElementsAre(1));
@@ -276,11 +276,11 @@ TEST(RaftPaper53, FollowersOfFigureSevenAreBroughtToTheLeadersLog) {
     Subject follower(3, 7, terms);
     std::size_t exchanges = 0;
     for (; follower.LogTerms() != leader.LogTerms() && exchanges < 20; ++exchanges) {
-      for (const AppendRequest& request : leader.Sent<AppendRequest>(2)) follower.Hear(2, leader.term(), request);
+      for (const AppendRequest& request : leader.Sent<AppendRequest>(2)) follower.Deliver(2, leader.term(), request);
       leader.Forget();
       follower.Persist();
-      for (const AppendReject& reject : follower.Sent<AppendReject>()) leader.Hear(2, leader.term(), reject);
-      for (const AppendReply& reply : follower.Sent<AppendReply>()) leader.Hear(2, leader.term(), reply);
+      for (const AppendReject& reject : follower.Sent<AppendReject>()) leader.Deliver(2, leader.term(), reject);
+      for (const AppendReply& reply : follower.Sent<AppendReply>()) leader.Deliver(2, leader.term(), reply);
       follower.Forget();
     }
     EXPECT_EQ(follower.LogTerms(), leader.LogTerms());
@@ -299,8 +299,8 @@ TEST(RaftPaper53, AFollowerThatDeniesWhatItAcknowledgedHasLostIt) {
     node.Step(LinkDown{ReplicaId(2), LinkId(1)});
     node.Step(LinkUp{ReplicaId(2), LinkId(2), Incarnation(2)});
     for (; times > 0; --times) {
-      for (int i = 0; i < 2; ++i) node.Hear(2, node.term(), AppendReject{LogIndex(2), LogIndex(), Term()});
-      node.Hear(2, node.term(), HeartbeatReply{ReadRound(), LogIndex(2), LogIndex(), LogIndex()});
+      for (int i = 0; i < 2; ++i) node.Deliver(2, node.term(), AppendReject{LogIndex(2), LogIndex(), Term()});
+      node.Deliver(2, node.term(), HeartbeatReply{ReadRound(), LogIndex(2), LogIndex(), LogIndex()});
     }
   };
   deny(7);
@@ -316,7 +316,7 @@ TEST(RaftPaper53, ALeaderDoesNotOverwriteItsOwnLog) {
   node.Elect();
   node.Propose("x");
   const std::vector<Entry> before = node.log();
-  node.Hear(2, 1, AppendReject{LogIndex(1), LogIndex(0), Term(0)});
+  node.Deliver(2, 1, AppendReject{LogIndex(1), LogIndex(0), Term(0)});
   node.Propose("y");
   EXPECT_TRUE(std::equal(before.begin(), before.end(), node.log().begin()));
 }
@@ -339,10 +339,10 @@ TEST(RaftPaper54, AVoterRefusesACandidateWhoseLogIsLessUpToDate) {
            {{2}, 9, 1, false},
        }) {
     Subject node(3, 2, c.mine);
-    node.Hear(2, 3, AskVote(c.last, c.last_term));
+    node.Deliver(2, 3, AskVote(c.last, c.last_term));
     EXPECT_THAT(node.Sent<VoteReply>(), testing::ElementsAre(VoteReply{false, c.granted}));
     Subject asked_before(3, 2, c.mine);
-    asked_before.Hear(2, 3, VoteRequest{true, Campaign::kTimeout, LogIndex(c.last), Term(c.last_term)});
+    asked_before.Deliver(2, 3, VoteRequest{true, Campaign::kTimeout, LogIndex(c.last), Term(c.last_term)});
     EXPECT_THAT(asked_before.Sent<VoteReply>(), testing::ElementsAre(VoteReply{true, c.granted}));
   }
 }
@@ -352,10 +352,10 @@ TEST(RaftPaper54, EntriesOfEarlierTermsAreNotCommittedByCounting) {
   node.Elect();
   node.Persist();
   node.Forget();
-  node.Hear(2, 3, AppendReply{LogIndex(2)});
-  node.Hear(3, 3, AppendReply{LogIndex(2)});
+  node.Deliver(2, 3, AppendReply{LogIndex(2)});
+  node.Deliver(3, 3, AppendReply{LogIndex(2)});
   EXPECT_TRUE(node.Decided().empty()) << "figure 8";
-  node.Hear(3, 3, AppendReply{LogIndex(3)});
+  node.Deliver(3, 3, AppendReply{LogIndex(3)});
   EXPECT_THAT(node.Decided(), testing::ElementsAre(1, 2, 3));
 }
 
@@ -364,7 +364,7 @@ TEST(RaftPaper54, AnAcknowledgementOfAnEarlierTermDoesNotCount) {
   node.Elect();
   node.Persist();
   node.Forget();
-  node.Hear(2, 2, AppendReply{LogIndex(3)});
+  node.Deliver(2, 2, AppendReply{LogIndex(3)});
   EXPECT_TRUE(node.Decided().empty());
 }
 
@@ -398,9 +398,9 @@ TEST(RaftPaper6, AConfigurationIsInForceFromWhenItIsInTheLog) {
   Subject follower(3, 1);
   Entry change{
       LogIndex(1), {1, ReplicaId()}, EntryKind::kMembership, {}, EncodeChange({{Ids({1, 2, 3}), {}, Ids({4})}, {}})};
-  follower.Hear(2, 1, Append(0, 0, {change}));
+  follower.Deliver(2, 1, Append(0, 0, {change}));
   EXPECT_EQ(follower.members(), (Membership{Ids({1, 2, 3}), {}, Ids({4})}));
-  follower.Hear(3, 2, Append(0, 0, {MakeEntry(1, 2)}));
+  follower.Deliver(3, 2, Append(0, 0, {MakeEntry(1, 2)}));
   EXPECT_EQ(follower.members(), (Membership{Ids({1, 2, 3}), {}, {}})) << "and goes with it";
 }
 
@@ -451,15 +451,15 @@ TEST(RaftPaper6, AnElectionInAJointConfigurationNeedsAMajorityOfBoth) {
               EntryKind::kMembership,
               {},
               EncodeChange({{Ids({1, 4, 5}), Ids({1, 2, 3}), {}}, {}})};
-  node.Hear(2, 1, Append(0, 0, {joint}));
+  node.Deliver(2, 1, Append(0, 0, {joint}));
   node.Persist();
   while (node.role() != Role::kCandidate) node.Tick(1);
-  for (const std::uint64_t peer : {2, 3, 4}) node.Hear(peer, 2, VoteReply{true, true});
+  for (const std::uint64_t peer : {2, 3, 4}) node.Deliver(peer, 2, VoteReply{true, true});
   node.Persist();
-  node.Hear(2, 2, VoteReply{false, true});
-  node.Hear(3, 2, VoteReply{false, true});
+  node.Deliver(2, 2, VoteReply{false, true});
+  node.Deliver(3, 2, VoteReply{false, true});
   EXPECT_EQ(node.role(), Role::kCandidate);
-  node.Hear(5, 2, VoteReply{false, true});
+  node.Deliver(5, 2, VoteReply{false, true});
   EXPECT_EQ(node.role(), Role::kLeader);
 }
 
@@ -470,9 +470,9 @@ TEST(RaftPaper6, AReadInAJointConfigurationNeedsAMajorityOfBoth) {
   node.Persist();
   node.Step(ReadBarrier{ReadId(1)});
   const HeartbeatReply confirmed{node.Sent<Heartbeat>(2).back().round, LogIndex(2), LogIndex(2), LogIndex(2)};
-  node.Hear(4, node.term(), confirmed);
+  node.Deliver(4, node.term(), confirmed);
   EXPECT_TRUE(node.reads().empty()) << "a majority of the new voters only";
-  node.Hear(2, node.term(), confirmed);
+  node.Deliver(2, node.term(), confirmed);
   EXPECT_EQ(node.reads().size(), 1u);
 }
 
@@ -565,12 +565,12 @@ TEST(RaftPaper6, WhoIsRemovedByAnEntryThatIsNotCommittedStillCampaigns) {
   ASSERT_EQ(node.members(), (Membership{Ids({2}), {}, {}}));
   node.Restart();
   node.Forget();
-  node.Hear(2, 1, AskVote(2, 1));
+  node.Deliver(2, 1, AskVote(2, 1));
   node.Tick(2 * kElectionTicks);
   ASSERT_EQ(node.role(), Role::kCandidate);
-  node.Hear(2, 2, VoteReply{true, true});
+  node.Deliver(2, 2, VoteReply{true, true});
   node.Persist();
-  node.Hear(2, 2, VoteReply{false, true});
+  node.Deliver(2, 2, VoteReply{false, true});
   ASSERT_EQ(node.role(), Role::kLeader);
   node.Acknowledge(2, 4);
   EXPECT_EQ(node.role(), Role::kLearner) << "committed: it leads and campaigns no more";
@@ -622,7 +622,7 @@ TEST(RaftPaper7, ASnapshotOfWhatTheLogLacksReplacesAllOfIt) {
     node.Persist();
     node.Step(Applied{LogIndex(4)});
     node.Forget();
-    node.Hear(2, 3, Append(4, 2, {MakeEntry(5, 3)}, 5));
+    node.Deliver(2, 3, Append(4, 2, {MakeEntry(5, 3)}, 5));
     EXPECT_THAT(node.Sent<AppendReply>(), testing::ElementsAre(AppendReply{LogIndex(5)}));
     node.Persist();
     EXPECT_THAT(node.Decided(), testing::ElementsAre(5));
@@ -645,11 +645,11 @@ TEST(RaftPaper7, AnAppendThatBeginsBelowTheSnapshotCountsFromThere) {
   Subject node(3, 2);
   node.Step(SnapshotReceived{ReplicaId(2), MakeMeta(4, 2)});
   node.Persist();
-  node.Hear(2, 2, Append(2, 1, {MakeEntry(3, 2), MakeEntry(4, 2), MakeEntry(5, 2)}));
+  node.Deliver(2, 2, Append(2, 1, {MakeEntry(3, 2), MakeEntry(4, 2), MakeEntry(5, 2)}));
   EXPECT_THAT(node.Sent<AppendReply>(), testing::ElementsAre(AppendReply{LogIndex(5)}));
   EXPECT_THAT(node.LogTerms(), testing::ElementsAre(2));
   node.Forget();
-  node.Hear(2, 2, Append(1, 1, {}));
+  node.Deliver(2, 2, Append(1, 1, {}));
   EXPECT_THAT(node.Sent<AppendReply>(), testing::ElementsAre(AppendReply{LogIndex(4)}));
 }
 
@@ -661,12 +661,12 @@ TEST(RaftPaper7, AFollowerThatNeedsWhatWasReleasedGetsOneSnapshotAtATime) {
   node.Acknowledge(2, 2);
   node.Release(2);
   EXPECT_TRUE(node.snapshots_wanted().empty()) << "nothing was heard of it yet";
-  node.Hear(3, 1, HeartbeatReply{ReadRound(), LogIndex(1), LogIndex(), LogIndex()});
+  node.Deliver(3, 1, HeartbeatReply{ReadRound(), LogIndex(1), LogIndex(), LogIndex()});
   EXPECT_THAT(node.snapshots_wanted(), testing::ElementsAre(3));
-  node.Hear(3, 1, HeartbeatReply{});
+  node.Deliver(3, 1, HeartbeatReply{});
   EXPECT_THAT(node.snapshots_wanted(), testing::ElementsAre(3));
   node.Step(SnapshotSent{ReplicaId(3), MakeMeta(2, 1), false});
-  node.Hear(2, 1, HeartbeatReply{ReadRound(), LogIndex(2), LogIndex(2), LogIndex(2)});
+  node.Deliver(2, 1, HeartbeatReply{ReadRound(), LogIndex(2), LogIndex(2), LogIndex(2)});
   node.Tick(kElectionTicks - 1);
   EXPECT_THAT(node.snapshots_wanted(), testing::ElementsAre(3)) << "the next try waits";
   node.Tick(1);
@@ -713,11 +713,11 @@ TEST(RaftPaper8, AReadWaitsForAnEntryOfTheLeadersTermAndThenForARoundOfHeartbeat
   node.Forget();
   node.Step(ReadBarrier{ReadId(1)});
   EXPECT_TRUE(node.Sent<Heartbeat>().empty());
-  node.Hear(2, 2, AppendReply{LogIndex(2)});
+  node.Deliver(2, 2, AppendReply{LogIndex(2)});
   ASSERT_EQ(node.Sent<Heartbeat>(2).size(), 1u);
   EXPECT_TRUE(node.reads().empty());
   const ReadRound round = node.Sent<Heartbeat>(2)[0].round;
-  node.Hear(2, 2, HeartbeatReply{round, LogIndex(2), LogIndex(2), LogIndex(2)});
+  node.Deliver(2, 2, HeartbeatReply{round, LogIndex(2), LogIndex(2), LogIndex(2)});
   EXPECT_THAT(node.reads(), testing::ElementsAre(testing::Pair(ReadId(1), LogIndex(2))));
 }
 
@@ -725,11 +725,11 @@ TEST(RaftPaper8, AnAnswerToAnEarlierRoundDoesNotConfirmALaterRead) {
   Subject node(3);
   node.Elect();
   node.Persist();
-  node.Hear(2, 1, AppendReply{LogIndex(1)});
+  node.Deliver(2, 1, AppendReply{LogIndex(1)});
   node.Step(ReadBarrier{ReadId(1)});
   const ReadRound first = node.Sent<Heartbeat>(2).back().round;
   node.Step(ReadBarrier{ReadId(2)});
-  node.Hear(2, 1, HeartbeatReply{first, LogIndex(1), LogIndex(1), LogIndex(1)});
+  node.Deliver(2, 1, HeartbeatReply{first, LogIndex(1), LogIndex(1), LogIndex(1)});
   EXPECT_THAT(node.reads(), testing::ElementsAre(testing::Pair(ReadId(1), LogIndex(1))));
 }
 
@@ -740,7 +740,7 @@ TEST(RaftPaper8, LeaseReadsTakeARoundToo) {
   node.Persist();
   node.Acknowledge(2, 1);
   node.Tick(kHeartbeatTicks);
-  node.Hear(2, node.term(), HeartbeatReply{ReadRound(0), LogIndex(1), LogIndex(1), LogIndex(1)});
+  node.Deliver(2, node.term(), HeartbeatReply{ReadRound(0), LogIndex(1), LogIndex(1), LogIndex(1)});
   node.Forget();
   node.Step(ReadBarrier{ReadId(1)});
   EXPECT_TRUE(node.reads().empty());
@@ -759,12 +759,12 @@ TEST(RaftPaper8, AProposalOnANodeThatDoesNotLeadIsCertainlyNotAppended) {
 
 TEST(RaftThesis, AVoterThatHearsFromALeaderIgnoresCandidates) {
   Subject node(3, 1);
-  node.Hear(2, 1, Heartbeat{});
+  node.Deliver(2, 1, Heartbeat{});
   node.Forget();
-  node.Hear(3, 2, AskVote(9, 1));
+  node.Deliver(3, 2, AskVote(9, 1));
   EXPECT_EQ(node.term(), 1u);
   EXPECT_TRUE(node.Sent<VoteReply>().empty());
-  node.Hear(3, 2, AskVote(9, 1, Campaign::kTransfer));
+  node.Deliver(3, 2, AskVote(9, 1, Campaign::kTransfer));
   EXPECT_EQ(node.Sent<VoteReply>().size(), 1u) << "unless the leader itself hands over";
 }
 
@@ -778,10 +778,10 @@ TEST(RaftThesis, ALeaderThatNoQuorumAnswersStepsDown) {
 
 TEST(RaftCore, ACommitIndexAloneCausesNoSync) {
   Subject node(3, 1);
-  node.Hear(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
+  node.Deliver(2, 1, Append(0, 0, {MakeEntry(1, 1)}));
   node.Persist();
   const PersistSeq before = node.written();
-  node.Hear(2, 1, CommitNotice{LogIndex(1)});
+  node.Deliver(2, 1, CommitNotice{LogIndex(1)});
   EXPECT_EQ(node.written(), before);
   node.Tick(1);
   EXPECT_EQ(node.written(), before.Next());

@@ -48,9 +48,9 @@ class Subject {
   void Step(Event event) {
     core_->Step(std::move(event));
     core_->CheckInvariants();
-    while (core_->HasReady()) Take();
+    while (core_->HasReady()) ProcessReady();
   }
-  void Hear(std::uint64_t from, std::uint64_t term, Body body) {
+  void Deliver(std::uint64_t from, std::uint64_t term, Body body) {
     Step(Receive{ReplicaId(from), LinkId(1), EncodeMessage({Term(term), std::move(body)})});
   }
   void Tick(std::uint64_t count) {
@@ -69,7 +69,7 @@ class Subject {
     Boot({EncodeHardState(hard_state_), snapshot_, log_, snapshot_.last});
   }
   // Delivers a reply in which peer `from` acknowledges the entries up to `match`.
-  void Acknowledge(std::uint64_t from, std::uint64_t match) { Hear(from, term(), AppendReply{LogIndex(match)}); }
+  void Acknowledge(std::uint64_t from, std::uint64_t match) { Deliver(from, term(), AppendReply{LogIndex(match)}); }
   void Change(std::vector<ReplicaId> voters, std::vector<ReplicaId> learners = {}) {
     const Origin origin{ReplicaId(9), Incarnation(1), ProposalId(++changes_)};
     Step(ChangeMembers{origin, {std::move(voters), {}, std::move(learners)}});
@@ -84,9 +84,9 @@ class Subject {
   // Makes node 1 the leader: every peer grants its pre-vote and its vote.
   void Elect() {
     while (role() != Role::kCandidate) Tick(1);
-    for (const ReplicaId peer : Peers()) Hear(peer.value, term() + 1, VoteReply{true, true});
+    for (const ReplicaId peer : Peers()) Deliver(peer.value, term() + 1, VoteReply{true, true});
     Persist();
-    for (const ReplicaId peer : Peers()) Hear(peer.value, term(), VoteReply{false, true});
+    for (const ReplicaId peer : Peers()) Deliver(peer.value, term(), VoteReply{false, true});
     ASSERT_EQ(role(), Role::kLeader);
   }
   std::vector<ReplicaId> Peers() const {
@@ -149,10 +149,10 @@ class Subject {
     core_ = std::move(made).value();
     written_ = persisted_ = PersistSeq();
     leadership_ = Leadership();
-    while (core_->HasReady()) Take();
+    while (core_->HasReady()) ProcessReady();
     Persist();
   }
-  void Take() {
+  void ProcessReady() {
     Ready ready = core_->TakeReady();
     if (ready.write) {
       written_ = ready.write->seq;

@@ -35,9 +35,9 @@ TEST(AllRangesTest, WhatIsGrantedIsCoveredAndNothingBetween) {
         KeyRanges ranges;
         for (const Stretch* granted : {&first, &second, &third}) ranges.Add(granted->key, granted->end);
         const unsigned granted = first.bits | second.bits | third.bits;
-        for (const Stretch& asked : all) {
-          ASSERT_EQ(ranges.Cover(asked.key, asked.end), (asked.bits & ~granted) == 0)
-              << granted << " does not tell of " << asked.bits;
+        for (const Stretch& requested : all) {
+          ASSERT_EQ(ranges.Cover(requested.key, requested.end), (requested.bits & ~granted) == 0)
+              << granted << " does not tell of " << requested.bits;
         }
       }
     }

@@ -13,17 +13,17 @@
 
 namespace quorate::coord {
 
-struct ShownUser {  // by a certificate: at whatever auth revision the group is
+struct UserCredential {  // by a certificate: at whatever auth revision the group is
   std::string name;
 };
-struct ShownToken {  // of those that the tables know (coord/auth/tokens.h)
+struct TokenCredential {  // of those that the tables know (coord/auth/tokens.h)
   LogIndex index;
   std::string secret_digest;
 };
 struct BadToken {};  // it is none, or has ended
 
 // An Identity holds at its own auth revision only, as a signed token's does, or nobody's.
-using Credential = std::variant<Identity, ShownUser, ShownToken, BadToken>;
+using Credential = std::variant<Identity, UserCredential, TokenCredential, BadToken>;
 
 enum class Right : std::uint8_t {
   kNone,   // anybody may, once what was shown is known here

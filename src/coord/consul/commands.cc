@@ -38,8 +38,8 @@ Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& run) 
   consul::Transaction transaction(*run.state.consul, static_cast<consul::Index>(timeline.revision()) + 1, run.now_ns(),
                                   run.state.level.now());
   const consul::Outcome outcome = transaction.Run(*operations);
-  if (transaction.taken() != 0)
-    run.watches.OnApplied(timeline.LiftRevision(static_cast<Revision>(transaction.taken())), {});
+  if (transaction.used_index() != 0)
+    run.watches.OnApplied(timeline.LiftRevision(static_cast<Revision>(transaction.used_index())), {});
   return consul::ResponseOf(outcome);
 }
 

@@ -158,14 +158,14 @@ TEST(ConsulStateTest, TombstonesAreBoundedAndNoIndexFalls) {
     ASSERT_GE(IndexOfKeys(state.rows(), key), index) << key;
   }
   EXPECT_EQ(IndexOfKeys(state.rows(), "5/"), quiet);
-  EXPECT_EQ(state.rows().count<Tombstone>(), kTombstonesKept);
+  EXPECT_EQ(state.rows().count<Tombstone>(), kTombstonesMax);
   EXPECT_LE(state.rows().count<Gap>(), 92U);  // one more than keys were ever left
 }
 
 TEST(ConsulStateTest, ALargeTreeLeavesOneGap) {
   Harness state;
   Operations operations{Op(Verb::kSet, Entry{"u"})};
-  for (std::size_t at = 0; at <= kTombstonesKept; ++at)
+  for (std::size_t at = 0; at <= kTombstonesMax; ++at)
     operations.push_back(Op(Verb::kSet, Entry{"t/" + std::to_string(at)}));
   ASSERT_TRUE(state.Do(operations) && state.Do({Op(Verb::kDeleteTree, Entry{"t/"})}));
   EXPECT_EQ(state.rows().count<Gap>() + state.rows().count<Tombstone>(), 1U);

@@ -43,8 +43,8 @@ void Feed::AddDue(std::uint64_t now_ns, std::vector<Command>* due) const {
   if (!expiries.empty()) due->push_back({Envelope{}, CommandOf(expiries)});
 }
 
-void Feed::Tell() {
-  for (const std::string& topic : state_->consul->TakeNews()) {
+void Feed::NotifyListeners() {
+  for (const std::string& topic : state_->consul->TakeChangedTopics()) {
     for (Listener* listener : listeners_) listener->OnChanged(topic);
   }
 }

@@ -40,7 +40,7 @@ class Feed {
   std::uint64_t bytes() const;
   std::optional<std::uint64_t> NextDue() const;  // cluster time; nothing: no timer runs
   void AddDue(std::uint64_t now_ns, std::vector<Command>* due) const;
-  void Tell();
+  void NotifyListeners();
   void Rebase(const State& state);
 
  private:

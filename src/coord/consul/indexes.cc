@@ -45,16 +45,16 @@ bool AreNeighbours(const Store& store, const std::string& low, const std::string
 }
 
 void AddGap(Store& store, Gap gap) {
-  const auto take = [&](const Gap& other) {
+  const auto merge = [&](const Gap& other) {
     gap = {std::min(gap.first, other.first), std::max(gap.last, other.last), std::max(gap.index, other.index)};
     store.Erase<Gap>(other.last);
   };
   while (const Gap* above = store.All<Gap>({}, gap.first).first()) {
     if (above->first > gap.last && !AreNeighbours(store, gap.last, above->first)) break;
-    take(*above);
+    merge(*above);
   }
   const Gap* below = store.Before<Gap>(gap.first);
-  if (below != nullptr && AreNeighbours(store, below->last, gap.first)) take(*below);
+  if (below != nullptr && AreNeighbours(store, below->last, gap.first)) merge(*below);
   store.Put(std::move(gap));
 }
 
@@ -114,7 +114,7 @@ void MarkChanged(Store& store, const Texts& topics, Index index) {
     } else if (!IsOfKey(topic)) {
       store.Erase<Mark>(topic);
       if (!QUORATE_BUG(consul_index_goes_with_service)) store.Put(Tombstone{topic, index});
-    } else if (topics.size() <= kTombstonesKept) {
+    } else if (topics.size() <= kTombstonesMax) {
       store.Put(Tombstone{topic, index});
     } else if (!gaps.empty() && AreNeighbours(store, gaps.back().last, topic)) {
       gaps.back().last = topic;
@@ -123,7 +123,7 @@ void MarkChanged(Store& store, const Texts& topics, Index index) {
     }
   }
   for (Gap& gap : gaps) AddGap(store, std::move(gap));
-  while (store.count<Tombstone>() > kTombstonesKept) {
+  while (store.count<Tombstone>() > kTombstonesMax) {
     const Tombstone& oldest = *store.Linked<Tombstone>(By::kOrder).begin();
     AddGap(store, {oldest.topic, oldest.topic, oldest.index});
     store.Erase<Tombstone>(oldest.topic);

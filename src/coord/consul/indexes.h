@@ -17,7 +17,7 @@
 
 namespace quorate::coord::consul {
 
-inline constexpr std::size_t kTombstonesKept = 8'192;
+inline constexpr std::size_t kTombstonesMax = 8'192;
 
 // A topic's first byte. On disk.
 enum class About : char {

@@ -23,7 +23,7 @@ void Results::Add(Packed record) {
   outcome_.results.push_back(std::move(record));
 }
 
-void Results::Show(const Entry& entry) {
+void Results::AddRecord(const Entry& entry) {
   Add(Pack(Entry{entry.key, {}, entry.flags, entry.session, entry.lock_index, entry.create_index, entry.modify_index}));
 }
 
@@ -45,8 +45,8 @@ Outcome Results::Take() && {
 }
 
 template <class Record>
-Status Results::Get(const Record& asked, const Record* found) {
-  if (found == nullptr) return Declined(Title(asked) + " doesn't exist");
+Status Results::Get(const Record& request, const Record* found) {
+  if (found == nullptr) return Declined(Title(request) + " doesn't exist");
   Add(Pack(*found));
   return {};
 }
@@ -64,36 +64,36 @@ Status Results::Read(const Store& store, const Operation& operation) {
   return NoSuchOperation();
 }
 
-Status Results::ReadEntry(const Store& store, Verb verb, const Entry& asked) {
-  const Entry* found = store.Find<Entry>(asked.key);
+Status Results::ReadEntry(const Store& store, Verb verb, const Entry& request) {
+  const Entry* found = store.Find<Entry>(request.key);
   switch (verb) {
     case Verb::kGet:
-      return Get(asked, found);
+      return Get(request, found);
     case Verb::kGetOrEmpty:
-      Add(found != nullptr ? Pack(*found) : Pack(Entry{asked.key}));
+      Add(found != nullptr ? Pack(*found) : Pack(Entry{request.key}));
       return {};
     case Verb::kGetTree:
-      for (const Entry& entry : store.All<Entry>(asked.key)) {
+      for (const Entry& entry : store.All<Entry>(request.key)) {
         if (full()) break;
         Add(Pack(entry));
       }
       return {};
     case Verb::kCheckNotExists:
-      return found == nullptr ? Status() : Declined(Title(asked) + " exists");
+      return found == nullptr ? Status() : Declined(Title(request) + " exists");
     case Verb::kCheckIndex:
-      if (found == nullptr) return Declined("failed to check index, " + Title(asked) + " doesn't exist");
-      if (found->modify_index == asked.modify_index) break;
-      return Declined("failed index check for " + Title(asked) + ", current modify index " +
-                      std::to_string(found->modify_index) + " != " + std::to_string(asked.modify_index));
+      if (found == nullptr) return Declined("failed to check index, " + Title(request) + " doesn't exist");
+      if (found->modify_index == request.modify_index) break;
+      return Declined("failed index check for " + Title(request) + ", current modify index " +
+                      std::to_string(found->modify_index) + " != " + std::to_string(request.modify_index));
     case Verb::kCheckSession:
-      if (found == nullptr) return Declined("failed to check session, " + Title(asked) + " doesn't exist");
-      if (found->session == asked.session) break;
-      return Declined("failed session check for " + Title(asked) + ", current session " + Quote(found->session) +
-                      " != " + Quote(asked.session));
+      if (found == nullptr) return Declined("failed to check session, " + Title(request) + " doesn't exist");
+      if (found->session == request.session) break;
+      return Declined("failed session check for " + Title(request) + ", current session " + Quote(found->session) +
+                      " != " + Quote(request.session));
     default:
       return NoSuchOperation();
   }
-  Show(*found);
+  AddRecord(*found);
   return {};
 }
 

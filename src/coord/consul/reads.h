@@ -31,19 +31,19 @@ class Results {
  public:
   void Add(Packed record);
   template <class Record>
-  void Show(const Record& record) {
+  void AddRecord(const Record& record) {
     Add(Pack(record));
   }
-  void Show(const Entry& entry);  // without its value
+  void AddRecord(const Entry& entry);  // without its value
   Status Read(const Store& store, const Operation& operation);
   void End(const Status& status);  // of one operation
   bool full() const;               // the list has failed by that, and goes no further
   Outcome Take() &&;
 
  private:
-  Status ReadEntry(const Store& store, Verb verb, const Entry& asked);
+  Status ReadEntry(const Store& store, Verb verb, const Entry& request);
   template <class Record>
-  Status Get(const Record& asked, const Record* found);
+  Status Get(const Record& request, const Record* found);
 
   Outcome outcome_;
   std::uint32_t ended_ = 0;

@@ -94,9 +94,9 @@ class Store {
   // ---- for Transaction. What is replaced or erased stays readable until Commit or Rollback.
   template <class Record>
   const Record& Put(Record record) {
-    auto kept = std::make_shared<const Record>(std::move(record));
-    Change(Record::kKind, KeyOf(*kept), kept);
-    return *kept;
+    auto stored = std::make_shared<const Record>(std::move(record));
+    Change(Record::kKind, KeyOf(*stored), stored);
+    return *stored;
   }
   template <class Record>
   void Erase(std::string key) {  // NOLINT(performance-unnecessary-value-param): the check misses the move
@@ -104,7 +104,7 @@ class Store {
   }
   void Commit(Texts topics);  // to the table
   void Rollback();
-  Texts TakeNews() { return std::exchange(news_, {}); }  // the topics of the last Commit
+  Texts TakeChangedTopics() { return std::exchange(news_, {}); }  // the topics of the last Commit
 
  private:
   using RecordPtr = std::shared_ptr<const void>;

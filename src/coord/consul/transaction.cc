@@ -73,7 +73,7 @@ void Transaction::TouchServicesOn(std::string_view node) {
 }
 
 template <class Record>
-const Record& Transaction::Keep(Record record) {
+const Record& Transaction::Upsert(Record record) {
   record.create_index = index_;
   if (const Record* old = store_.Find<Record>(KeyOf(record))) {
     record.create_index = old->create_index;
@@ -100,7 +100,7 @@ void Transaction::Drop(const Record& record) {
 }
 
 #define QUORATE_INSTANTIATE(Record)                 \
-  template const Record& Transaction::Keep(Record); \
+  template const Record& Transaction::Upsert(Record); \
   template void Transaction::Drop(const Record&);
 QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_INSTANTIATE)
 #undef QUORATE_INSTANTIATE
@@ -221,7 +221,7 @@ Outcome Transaction::Run(const Operations& operations) {
     return outcome;
   }
   Texts topics(touched_.begin(), touched_.end());
-  if (!topics.empty()) taken_ = index_;
+  if (!topics.empty()) used_index_ = index_;
   MarkChanged(store_, topics, index_);
   store_.Commit(std::move(topics));
   return outcome;

@@ -24,7 +24,7 @@ class Transaction {
       : store_(store), index_(index), now_ns_(now_ns), level_(level) {}
 
   Outcome Run(const Operations& operations);  // once
-  Index taken() const { return taken_; }      // 0: none
+  Index used_index() const { return used_index_; }      // 0: none
 
  private:
   Status Run(const Operation& operation);
@@ -54,7 +54,7 @@ class Transaction {
   Status Set(Token token);
   Status Set(Note note);
   Status Lock(Entry entry);
-  const Check& Settle(Check check);
+  const Check& StoreCheck(Check check);
   void ExpireCheck(Timed what, const Check& check);
 
   // With what hangs on it.
@@ -83,12 +83,12 @@ class Transaction {
   void Touch(const Record& record);
   // Gives it its indexes; nothing happens if it is there just so.
   template <class Record>
-  const Record& Keep(Record record);
+  const Record& Upsert(Record record);
   template <class Record>
   void Drop(const Record& record);
   template <class Record>
-  Status KeepAndShow(Record record) {
-    results_.Show(Keep(std::move(record)));
+  Status UpsertAndReturn(Record record) {
+    results_.AddRecord(Upsert(std::move(record)));
     return {};
   }
   // To walk while the store changes.
@@ -101,7 +101,7 @@ class Transaction {
 
   Store& store_;
   Index index_;
-  Index taken_ = 0;
+  Index used_index_ = 0;
   const std::uint64_t now_ns_;
   const std::uint32_t level_;  // the feature level
   std::set<std::string> touched_;

@@ -5,7 +5,7 @@
 namespace quorate::coord::consul {
 namespace {
 
-constexpr std::size_t kEventsKept = 256;
+constexpr std::size_t kEventsMax = 256;
 
 Status NeedNode(const Store& store, std::string_view name) {
   return store.Find<Node>(Lower(name)) != nullptr ? Status() : Status::NotFound("Missing node registration");
@@ -40,7 +40,7 @@ Status Transaction::Set(Node node) {
       store_.Put(Node{.name = node.name, .create_index = same->create_index});
     }
   }
-  return KeepAndShow(std::move(node));
+  return UpsertAndReturn(std::move(node));
 }
 
 void Transaction::Delete(const Node& node) {
@@ -54,7 +54,7 @@ void Transaction::Delete(const Node& node) {
 Status Transaction::Set(Service service) {
   RETURN_IF_ERROR(NeedNode(store_, service.node));
   if (service.id.empty()) return Status::InvalidArgument("failed inserting service: object missing primary index");
-  return KeepAndShow(std::move(service));
+  return UpsertAndReturn(std::move(service));
 }
 
 void Transaction::Delete(const Service& service) {
@@ -72,14 +72,14 @@ Status Transaction::Set(Check check) {
     check.service_tags = TagsToStore(*service, level_);
   }
   if (check.id.empty()) return Status::InvalidArgument("failed inserting check: object missing primary index");
-  results_.Show(Settle(std::move(check)));
+  results_.AddRecord(StoreCheck(std::move(check)));
   return {};
 }
 
-const Check& Transaction::Settle(Check check) {
+const Check& Transaction::StoreCheck(Check check) {
   if (check.status == kCritical) DeleteAll(store_.Linked<Session>(By::kCheck, KeyOf(check)));
   Wind(check);
-  return Keep(std::move(check));
+  return Upsert(std::move(check));
 }
 
 void Transaction::Wind(const Check& check) {
@@ -106,7 +106,7 @@ Status Transaction::RunOwn(Verb verb, Check check) {
         Check reported = *old;
         reported.status = std::move(check.status);
         reported.output = std::move(check.output);
-        results_.Show(Settle(std::move(reported)));
+        results_.AddRecord(StoreCheck(std::move(reported)));
       }
       return {};
     case Verb::kRenew:
@@ -128,7 +128,7 @@ void Transaction::ExpireCheck(Timed what, const Check& check) {
     expired.output =
         check.output.empty() ? "TTL expired" : "TTL expired (last output before timeout follows): " + check.output;
   }
-  Arm(Timed::kCheck, KeyOf(Settle(std::move(expired))), 0);
+  Arm(Timed::kCheck, KeyOf(StoreCheck(std::move(expired))), 0);
 }
 
 void Transaction::Delete(const Check& check) {
@@ -137,8 +137,8 @@ void Transaction::Delete(const Check& check) {
 }
 
 Status Transaction::Set(Event event) {
-  if (store_.count<Event>() >= kEventsKept) Drop(*store_.All<Event>().begin());
-  return KeepAndShow(std::move(event));
+  if (store_.count<Event>() >= kEventsMax) Drop(*store_.All<Event>().begin());
+  return UpsertAndReturn(std::move(event));
 }
 
 Status Transaction::Set(PreparedQuery query) {
@@ -152,28 +152,28 @@ Status Transaction::Set(PreparedQuery query) {
   if (!query.session.empty() && store_.Find<Session>(Lower(query.session)) == nullptr) {
     return Status::InvalidArgument("invalid session " + Quote(query.session));
   }
-  return KeepAndShow(std::move(query));
+  return UpsertAndReturn(std::move(query));
 }
 
 Status Transaction::Set(Policy policy) {
   if (AnotherHas(store_, policy, Lower(policy.name))) {
     return Status::InvalidArgument("Invalid Policy: A Policy with Name " + Quote(policy.name) + " already exists");
   }
-  return KeepAndShow(std::move(policy));
+  return UpsertAndReturn(std::move(policy));
 }
 
 Status Transaction::Set(Role role) {
   if (AnotherHas(store_, role, Lower(role.name))) {
     return Status::InvalidArgument("Invalid Role: A Role with Name " + Quote(role.name) + " already exists");
   }
-  return KeepAndShow(std::move(role));
+  return UpsertAndReturn(std::move(role));
 }
 
 Status Transaction::Set(Token token) {
   if (AnotherHas(store_, token, token.secret))
     return Status::InvalidArgument("Invalid Token: SecretID is already in use");
   Wind(token);
-  return KeepAndShow(std::move(token));
+  return UpsertAndReturn(std::move(token));
 }
 
 // The port refuses it by the calendar; this only tidies up, and never earlier.
@@ -183,7 +183,7 @@ void Transaction::Wind(const Token& token) {
 }
 
 Status Transaction::Set(Note note) {
-  return KeepAndShow(std::move(note));
+  return UpsertAndReturn(std::move(note));
 }
 
 }  // namespace quorate::coord::consul

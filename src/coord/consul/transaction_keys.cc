@@ -16,7 +16,7 @@ Status Transaction::Set(Entry entry) {
   const Entry* old = store_.Find<Entry>(entry.key);
   entry.session = old == nullptr ? "" : old->session;
   entry.lock_index = 0;
-  return KeepAndShow(std::move(entry));
+  return UpsertAndReturn(std::move(entry));
 }
 
 Status Transaction::RunOwn(Verb verb, Entry entry) {
@@ -33,7 +33,7 @@ Status Transaction::RunOwn(Verb verb, Entry entry) {
   }
   entry.session.clear();
   entry.lock_index = old->lock_index;
-  return KeepAndShow(std::move(entry));
+  return UpsertAndReturn(std::move(entry));
 }
 
 Status Transaction::Lock(Entry entry) {
@@ -46,7 +46,7 @@ Status Transaction::Lock(Entry entry) {
     if (!already_held && !old->session.empty()) return Declined("failed to lock " + Title(entry) + ", lock is already held");
     entry.lock_index = old->lock_index + (already_held ? 0 : 1);
   }
-  return KeepAndShow(std::move(entry));
+  return UpsertAndReturn(std::move(entry));
 }
 
 // As in Consul, these failures come before all others.
@@ -74,14 +74,14 @@ Status Transaction::Set(Session session) {
     }
   }
   Wind(session);
-  return KeepAndShow(std::move(session));
+  return UpsertAndReturn(std::move(session));
 }
 
 Status Transaction::RunOwn(Verb verb, const Session& session) {
   if (verb != Verb::kRenew) return NoSuchOperation();
   if (const Session* found = store_.Find<Session>(KeyOf(session))) {
     Wind(*found);
-    results_.Show(*found);
+    results_.AddRecord(*found);
   }
   return {};
 }
@@ -100,7 +100,7 @@ void Transaction::Delete(const Session& session) {
     if (session.deletes) {
       Drop(*locked);
     } else {
-      Keep(Entry{locked->key, locked->value, locked->flags, {}, locked->lock_index});
+      Upsert(Entry{locked->key, locked->value, locked->flags, {}, locked->lock_index});
     }
   }
   DeleteAll(store_.Linked<PreparedQuery>(By::kSession, KeyOf(session)));

@@ -103,7 +103,7 @@ Status KvExecutor::Validate(const TxnRequest& request, const Path& path, std::si
 
 void KvExecutor::GatherWrites(const TxnRequest& request, const Path& path, std::size_t* at, Writes* writes) const {
   for (const Compare& compare : request.compares) {
-    if (std::optional<Fence> shown = fencing_.ShownBy(compare)) writes->shown.push_back(*std::move(shown));
+    if (std::optional<Fence> shown = fencing_.FenceOf(compare)) writes->fences.push_back(*std::move(shown));
   }
   for (const RequestOp& op : Branch(request, path[(*at)++])) {
     if (const auto* put = std::get_if<PutRequest>(&op)) {

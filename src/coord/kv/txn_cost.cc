@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t kVisitsCountedAtOnce = 32;
 constexpr std::uint64_t kBytesPerVisit = 2048;    // A large record counts as several keys.
-constexpr std::uint64_t kAnswerBytesPerKey = 80;  // besides the key and the value
+constexpr std::uint64_t kResponseBytesPerKey = 80;  // besides the key and the value
 
 // The operations of all branches, at every level of nesting.
 struct FlatTxn {
@@ -60,7 +60,7 @@ class OwnPuts {
   explicit OwnPuts(const FlatTxn& txn) : puts_(txn.puts.begin(), txn.puts.end()) {
     std::ranges::sort(puts_, {}, KeyOf);
     for (const PutRequest* put : puts_) {
-      bytes_before_.push_back(bytes_before_.back() + put->key.size() + put->value.size() + kAnswerBytesPerKey);
+      bytes_before_.push_back(bytes_before_.back() + put->key.size() + put->value.size() + kResponseBytesPerKey);
     }
   }
 
@@ -119,7 +119,7 @@ Result<std::uint64_t> KeysOnlyBytes(const Machine& machine, const RangeRequest& 
   probe.keys_only = true;
   const Result<RangeResponse> keys = machine.Range(probe);
   if (!keys.ok()) return keys.status();
-  for (const store::KeyValue& kv : keys->kvs) bytes += kv.key.size() + kAnswerBytesPerKey;
+  for (const store::KeyValue& kv : keys->kvs) bytes += kv.key.size() + kResponseBytesPerKey;
   return bytes;
 }
 

@@ -59,10 +59,10 @@ Status CheckForm(const RenewLock& renew) {
 Status CheckForm(const ReleaseLock& release) {
   return CheckTicketName(release.of);
 }
-Status CheckForm(const BreakLock& take) {
-  RETURN_IF_ERROR(CheckLockName(take.lock));
-  RETURN_IF_ERROR(CheckSize("who", take.who, 0, kLockTextBytesMax));
-  return CheckSize("why", take.why, 1, kLockTextBytesMax);
+Status CheckForm(const BreakLock& request) {
+  RETURN_IF_ERROR(CheckLockName(request.lock));
+  RETURN_IF_ERROR(CheckSize("who", request.who, 0, kLockTextBytesMax));
+  return CheckSize("why", request.why, 1, kLockTextBytesMax);
 }
 Status CheckForm(const AddGuard& add) {
   RETURN_IF_ERROR(CheckLockName(add.lock));
@@ -115,7 +115,7 @@ Result<TicketState> Execute(const AcquireLock& acquire, const Execution& run) {
     return errors::TicketEnded(acquire.lock, "call " + std::to_string(acquire.call) + " of this session is over");
   }
   Result<TicketState> state = locks.Acquire(acquire, run.envelope.principal, run.now_ns());
-  run.SettleLocks();
+  run.GrantFreedLocks();
   return state;
 }
 
@@ -137,27 +137,27 @@ Result<LocksChanged> Execute(const ReleaseLock& release, const Execution& run) {
     return LocksChanged{0};
   }
   run.state.locks.End((*ticket)->id, {});
-  run.SettleLocks();
+  run.GrantFreedLocks();
   return LocksChanged{1};
 }
 
-Result<LocksChanged> Execute(const BreakLock& take, const Execution& run) {
-  RETURN_IF_ERROR(CheckForm(take));
+Result<LocksChanged> Execute(const BreakLock& request, const Execution& run) {
+  RETURN_IF_ERROR(CheckForm(request));
   Locks& locks = run.state.locks;
-  const Locks::Lock* lock = locks.FindLock(take.lock);
+  const Locks::Lock* lock = locks.FindLock(request.lock);
   if (lock == nullptr) return LocksChanged{0};
   std::vector<TicketId> broken;
-  if (take.ticket == 0) broken.assign(lock->holders.begin(), lock->holders.end());
-  if (lock->holders.contains(take.ticket) || lock->waiters.contains(take.ticket)) broken = {take.ticket};
+  if (request.ticket == 0) broken.assign(lock->holders.begin(), lock->holders.end());
+  if (lock->holders.contains(request.ticket) || lock->waiters.contains(request.ticket)) broken = {request.ticket};
   if (broken.empty()) return LocksChanged{0};
   std::string what = Describe(locks.ticket(broken.front()));
   if (broken.size() > 1) what += " and " + std::to_string(broken.size() - 1) + " more";
-  run.state.incidents.Record(LockIncident::Kind::kBroken, take.lock, std::move(what), run.envelope,
-                             {take.who, take.why});
-  const std::string by = take.who.empty() ? "an operator" : QuoteName(take.who);
-  const Status why = errors::TicketEnded(take.lock, "it was broken by " + by + ": " + QuoteName(take.why));
+  run.state.incidents.Record(LockIncident::Kind::kBroken, request.lock, std::move(what), run.envelope,
+                             {request.who, request.why});
+  const std::string by = request.who.empty() ? "an operator" : QuoteName(request.who);
+  const Status why = errors::TicketEnded(request.lock, "it was broken by " + by + ": " + QuoteName(request.why));
   for (const TicketId id : broken) locks.End(id, why);
-  run.SettleLocks();
+  run.GrantFreedLocks();
   return LocksChanged{broken.size()};
 }
 
@@ -178,7 +178,7 @@ Result<LocksChanged> Execute(const RemoveGuard& remove, const Execution& run) {
 
 Result<LocksChanged> Execute(const EndWaits&, const Execution& run) {
   const LocksChanged ended{run.state.locks.EndLateWaits(run.now_ns())};
-  run.SettleLocks();
+  run.GrantFreedLocks();
   return ended;
 }
 
@@ -194,7 +194,7 @@ Result<LocksChanged> Execute(const EndDeadlock& end, const Execution& run) {
   const std::string text = DescribeCycle(cycle);
   run.state.incidents.Record(LockIncident::Kind::kDeadlock, cycle.front()->lock, text, run.envelope);
   run.state.locks.End(end.cycle.front(), errors::Deadlock(text));
-  run.SettleLocks();
+  run.GrantFreedLocks();
   return LocksChanged{1};
 }
 
@@ -202,7 +202,7 @@ Status AdmitEndOfSession(std::int64_t session, const Execution& run) {
   Writes writes;
   for (const Ticket* ticket : run.state.locks.OfSession(session)) {
     RETURN_IF_ERROR(CheckTicketUser(*ticket, run));
-    if (ticket->token != 0) writes.shown.push_back({.lock = ticket->lock, .granted = ticket->token});
+    if (ticket->token != 0) writes.fences.push_back({.lock = ticket->lock, .granted = ticket->token});
   }
   if (!run.state.fencing.Concerns(run.envelope) || QUORATE_BUG(lock_revocation_unchecked)) return {};
   for (const std::string_view key : run.state.sessions.KeysOf(session)) writes.ranges.emplace_back(key, "");

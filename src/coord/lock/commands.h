@@ -51,7 +51,7 @@ inline constexpr auto kFields<EndDeadlock> = std::tuple(&EndDeadlock::cycle);
 Status CheckForm(const AcquireLock& acquire);
 Status CheckForm(const RenewLock& renew);
 Status CheckForm(const ReleaseLock& release);
-Status CheckForm(const BreakLock& take);
+Status CheckForm(const BreakLock& request);
 Status CheckForm(const AddGuard& add);
 Status CheckForm(const RemoveGuard& remove);
 
@@ -64,7 +64,7 @@ void AddTouches(const RemoveGuard& remove, Touches* touches);
 Result<TicketState> Execute(const AcquireLock& acquire, const Execution& run);
 Result<TicketState> Execute(const RenewLock& renew, const Execution& run);
 Result<LocksChanged> Execute(const ReleaseLock& release, const Execution& run);
-Result<LocksChanged> Execute(const BreakLock& take, const Execution& run);
+Result<LocksChanged> Execute(const BreakLock& request, const Execution& run);
 Result<LocksChanged> Execute(const AddGuard& add, const Execution& run);
 Result<LocksChanged> Execute(const RemoveGuard& remove, const Execution& run);
 Result<LocksChanged> Execute(const EndWaits& end, const Execution& run);

@@ -12,12 +12,12 @@ namespace {
 class DeadlocksTest : public LockFixture {};
 
 TEST_F(DeadlocksTest, TheYoungestOfTheCycleIsToldOfIt) {
-  Take("a", 2);
-  Take("b", 3);
-  Take("c", 1);
-  Take("b", 2);
-  const Ticket youngest = Take("a", 3);
-  Take("a", 1);  // waits for the cycle, and is no part of it
+  Acquire("a", 2);
+  Acquire("b", 3);
+  Acquire("c", 1);
+  Acquire("b", 2);
+  const Ticket youngest = Acquire("a", 3);
+  Acquire("a", 1);  // waits for the cycle, and is no part of it
   Lead();
   Lead();
   EXPECT_EQ(NewsOf(youngest).ended.message(),
@@ -28,25 +28,25 @@ TEST_F(DeadlocksTest, TheYoungestOfTheCycleIsToldOfIt) {
 }
 
 TEST_F(DeadlocksTest, ThreadsAreToldApartAndFollowedOverSessions) {
-  const auto take = [this](const char* lock, std::int64_t session, std::uint64_t thread) {
+  const auto acquire = [this](const char* lock, std::int64_t session, std::uint64_t thread) {
     AcquireLock wish = Wish(lock, session);
     wish.thread = thread;
-    return Ask(wish).ticket;
+    return TryAcquire(wish).ticket;
   };
-  for (const char* lock : {"x", "x", "y", "y"}) Take(lock, 9);
-  take("a", 1, 11);
-  take("b", 2, 21);
-  take("b", 1, 11);
-  take("a", 2, 22);
+  for (const char* lock : {"x", "x", "y", "y"}) Acquire(lock, 9);
+  acquire("a", 1, 11);
+  acquire("b", 2, 21);
+  acquire("b", 1, 11);
+  acquire("a", 2, 22);
   Lead();
   EXPECT_TRUE(List().incidents.empty());
-  const Ticket closing = take("a", 3, 21);
+  const Ticket closing = acquire("a", 3, 21);
   Lead();
   EXPECT_EQ(ReasonOf(NewsOf(closing).ended), Reason::kDeadlock);
 }
 
 TEST_F(DeadlocksTest, OneThatHasDissolvedMeanwhileEndsNobody) {
-  const Ticket a = Take("a", 1), b = Take("b", 2), for_b = Take("b", 1), for_a = Take("a", 2);
+  const Ticket a = Acquire("a", 1), b = Acquire("b", 2), for_b = Acquire("b", 1), for_a = Acquire("a", 2);
   Release(b);
   Do(EndDeadlock{{for_a.id, a.id, for_b.id, b.id}});
   EXPECT_EQ(Line("a"), "1|2");
@@ -59,7 +59,7 @@ TEST_F(DeadlocksTest, OneIsFoundExactlyWhenSomebodyWouldWaitForEver) {
   std::mt19937 random(20);
   std::map<bool, int> seen;
   for (int round = 0; round < 500; ++round) {
-    std::set<std::pair<std::int64_t, std::string>> asked;
+    std::set<std::pair<std::int64_t, std::string>> requested;
     std::map<std::int64_t, Ticket> last;
     const auto waits = [&](std::int64_t session) {
       return last.contains(session) && NewsOf(last[session]).ticket.token == 0;
@@ -67,9 +67,9 @@ TEST_F(DeadlocksTest, OneIsFoundExactlyWhenSomebodyWouldWaitForEver) {
     for (int step = 0; step < 12; ++step) {
       const auto session = static_cast<std::int64_t>(11 + random() % 5);
       const std::string lock(1, static_cast<char>('a' + random() % 3));
-      if (waits(session) || !asked.insert({session, lock}).second) continue;
+      if (waits(session) || !requested.insert({session, lock}).second) continue;
       Do(LeaseGrantRequest{session, 60});
-      last[session] = Take(lock, session, static_cast<LockMode>(random() % 2 == 0 ? 2 : random() % 2));
+      last[session] = Acquire(lock, session, static_cast<LockMode>(random() % 2 == 0 ? 2 : random() % 2));
     }
     const std::vector<Command> due = m_->Due(m_.time_ns += kSecond);
     const bool found = std::any_of(due.begin(), due.end(),

@@ -82,16 +82,16 @@ Revision TokenIn(const Compare& compare) {
 
 Status Fencing::Admit(const Envelope& command, Writes writes) {
   if (writes.ranges.empty()) return {};
-  writes.shown.insert(writes.shown.end(), command.fences.begin(), command.fences.end());
+  writes.fences.insert(writes.fences.end(), command.fences.begin(), command.fences.end());
   std::set<std::string_view> writable;
-  for (const Fence& fence : writes.shown) {
+  for (const Fence& fence : writes.fences) {
     const Ticket* holder = HolderOf(fence);
     if (holder != nullptr && HolderMayWrite(*holder)) writable.insert(holder->lock);
   }
   std::vector<Guarded> forced;
   for (const auto& [lock, guarded] : ByLock(guards_, writes, level_.now())) {
     if (MayWrite(lock, writable)) continue;
-    if (!command.force) return WhyFenced(guarded.guard, writes.shown);
+    if (!command.force) return WhyFenced(guarded.guard, writes.fences);
     forced.push_back(guarded);
   }
   for (const Fence& fence : command.fences) {
@@ -105,7 +105,7 @@ Status Fencing::Admit(const Envelope& command, Writes writes) {
   return {};
 }
 
-void Fencing::ZnodeWriter::Show(const Ticket& holder) {
+void Fencing::ZnodeWriter::AddHolder(const Ticket& holder) {
   if (HolderMayWrite(holder)) locks.insert(holder.lock);
 }
 
@@ -124,10 +124,10 @@ bool Fencing::MayWrite(std::string_view lock, const std::set<std::string_view>& 
   return writable.contains(lock) || (QUORATE_BUG(lock_free_lock_guards_nothing) && CurrentToken(lock) == 0);
 }
 
-Status Fencing::WhyFenced(const Guards::Met& guard, const std::vector<Fence>& shown) const {
+Status Fencing::WhyFenced(const Guards::Met& guard, const std::vector<Fence>& fences) const {
   Revision given = 0;
   bool reads = false;
-  for (const Fence& fence : shown) {
+  for (const Fence& fence : fences) {
     if (!fence.lock.empty() && fence.lock != guard.lock) continue;
     const Ticket* holder = HolderOf(fence);
     if (holder != nullptr && holder->lock != guard.lock) {
@@ -168,7 +168,7 @@ std::optional<std::string_view> Fencing::LockOf(std::string_view key, std::strin
   return key.substr(kFenceKeyPrefix.size());
 }
 
-std::optional<Fence> Fencing::ShownBy(const Compare& compare) const {
+std::optional<Fence> Fencing::FenceOf(const Compare& compare) const {
   const std::optional<std::string_view> lock = LockOf(compare.key, compare.end);
   if (!lock || compare.result != Compare::Result::kEqual) return std::nullopt;
   return Fence{.lock = std::string(*lock), .granted = TokenIn(compare)};

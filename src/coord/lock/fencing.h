@@ -31,7 +31,7 @@ inline constexpr std::string_view kFenceKeyPrefix("\0quorate/fence/", 15);
 
 struct Writes {
   std::vector<std::pair<std::string_view, std::string_view>> ranges;  // [key, end), as in RangeRequest
-  std::vector<Fence> shown = {};                                      // besides the envelope's; they need not hold
+  std::vector<Fence> fences = {};                                      // besides the envelope's; they need not hold
   bool of_consul = false;                                             // coord/consul/locks.h
 };
 
@@ -40,7 +40,7 @@ class Fencing {
   // What one ZooKeeper transaction has proven so far. It keeps views of tickets and guards, which such a transaction
   // does not change.
   struct ZnodeWriter {
-    void Show(const Ticket& holder);
+    void AddHolder(const Ticket& holder);
 
     std::set<std::string_view> locks;     // that it may write under
     std::set<std::string_view> prefixes;  // whose guards it has passed
@@ -61,7 +61,7 @@ class Fencing {
 
   // The lock that a compare on [key, end) looks at, if it does at one.
   std::optional<std::string_view> LockOf(std::string_view key, std::string_view end) const;
-  std::optional<Fence> ShownBy(const Compare& compare) const;
+  std::optional<Fence> FenceOf(const Compare& compare) const;
   // What such a compare finds: a key whose revisions, version and value are the token. Of several holders it is the one
   // that is asked for, else the newest. Nothing: the lock is free.
   std::optional<store::KeyValue> VirtualKey(std::string_view lock, const Compare& compare) const;
@@ -70,7 +70,7 @@ class Fencing {
   const Ticket* HolderOf(const Fence& fence) const;
   Revision CurrentToken(std::string_view lock) const;
   bool MayWrite(std::string_view lock, const std::set<std::string_view>& writable) const;
-  Status WhyFenced(const Guards::Met& guard, const std::vector<Fence>& shown) const;
+  Status WhyFenced(const Guards::Met& guard, const std::vector<Fence>& fences) const;
 
   const Locks& locks_;
   const Guards& guards_;

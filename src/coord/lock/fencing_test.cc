@@ -45,18 +45,18 @@ class FencingTest : public LockFixture {
 
 TEST_F(FencingTest, OnlyWhoHoldsNowWrites) {
   ExpectOnAllWritePaths({}, Reason::kFenced);
-  const Ticket paused = Take("l", 1);
+  const Ticket paused = Acquire("l", 1);
   ExpectOnAllWritePaths({}, Reason::kFenced);
   ExpectOnAllWritePaths(Showing(paused.token), Reason::kNone);
   ExpectOnAllWritePaths(Showing(paused.token, ""), Reason::kNone);
-  ExpectOnAllWritePaths(Showing(Take("other", 1).token, ""), Reason::kFenced);
+  ExpectOnAllWritePaths(Showing(Acquire("other", 1).token, ""), Reason::kFenced);
   Release(paused);
   m_.Reopen();
   ExpectOnAllWritePaths(Showing(paused.token), Reason::kFenced);
-  const Ticket reader = Take("l", 2, LockMode::kShared);
+  const Ticket reader = Acquire("l", 2, LockMode::kShared);
   ExpectOnAllWritePaths(Showing(reader.token), Reason::kFenced);
   Release(reader);
-  const Ticket place = Take("l", 2, LockMode::kSemaphore);
+  const Ticket place = Acquire("l", 2, LockMode::kSemaphore);
   ExpectOnAllWritePaths(Showing(place.token), Reason::kNone);
   EXPECT_EQ(Do(Write(), Showing(paused.token)).status.message(),
             Numbered("quorate: fenced: lock \"l\" guards \"g/\": token given 3, token current ", place.token));
@@ -66,7 +66,7 @@ TEST_F(FencingTest, OnlyWhoHoldsNowWrites) {
 }
 
 TEST_F(FencingTest, ACompareShowsAToken) {
-  const Ticket a = Take("l", 1, LockMode::kSemaphore), b = Take("l", 2, LockMode::kSemaphore);
+  const Ticket a = Acquire("l", 1, LockMode::kSemaphore), b = Acquire("l", 2, LockMode::kSemaphore);
   const auto succeeds = [this](const TxnRequest& txn) { return std::get<TxnResponse>(Do(txn).body).succeeded; };
   for (const auto target :
        {Compare::Target::kMod, Compare::Target::kCreate, Compare::Target::kVersion, Compare::Target::kValue}) {
@@ -90,10 +90,10 @@ TEST_F(FencingTest, AnOlderClusterSeesAKeyLikeAnyOther) {
 }
 
 TEST_F(FencingTest, WhoEndsALeaseByACallWrites) {
-  const Ticket first = Take("l", 1);
+  const Ticket first = Acquire("l", 1);
   for (const std::int64_t lease : {1, 2, 3, 4}) Do(Write(Numbered("g/", lease), lease), Showing(first.token));
   Release(first);
-  const Ticket next = Take("l", 2);
+  const Ticket next = Acquire("l", 2);
   EXPECT_EQ(Refusal(LeaseRevokeRequest{1}), Reason::kFenced);
   EXPECT_EQ(Refusal(LeaseRevokeRequest{1}, Showing(first.token)), Reason::kFenced);
   EXPECT_TRUE(Do(LeaseRevokeRequest{3}, Showing(next.token)).status.ok());
@@ -116,7 +116,7 @@ TEST_F(FencingTest, ARangeNeedsTheTokenOfEachGuardThatItMeets) {
   std::vector<std::string> keys{""};
   for (std::size_t i = 0; keys[i].size() < 3; ++i) keys.insert(keys.end(), {keys[i] + 'a', keys[i] + 'b'});
   keys.erase(keys.begin());
-  const Envelope of_others = Showing(Take("l", 1).token);
+  const Envelope of_others = Showing(Acquire("l", 1).token);
   for (const char* prefix : {"a", "aab", "ab", "bab"}) Do(AddGuard{"l", prefix});
   for (const std::string& prefix : keys) {
     Do(AddGuard{"m", prefix});
@@ -141,10 +141,10 @@ TEST_F(FencingTest, WithAuthLocksFollowThePermissionsOnKeys) {
     Do(AddUser{name, "hash", false});
     Do(GrantRole{name, name == "root" ? name : "r"});
   }
-  Take("secret", 3);
+  Acquire("secret", 3);
   Do(AuthEnable{});
   user_ = "ann";
-  const Ticket anns = Take("l", 1);
+  const Ticket anns = Acquire("l", 1);
   EXPECT_TRUE(Do(IfHolds(anns.token)).status.ok());
   EXPECT_TRUE(Do(AddGuard{"l", "g/sub"}).status.ok());
   for (const CommandBody& body : std::vector<CommandBody>{Wish("m", 1), AddGuard{"l", "g"}, AddGuard{"l", "l"},

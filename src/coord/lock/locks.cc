@@ -69,8 +69,8 @@ void Locks::Load() {
     if (read.token == 0 ? lock->holders.empty() : !Fits(read, *lock)) return false;
     if (QUORATE_BUG(lock_granted_again_after_snapshot)) locks_.at(read.lock).waiters.insert(read.id);
     free_.erase(lock->newest);
-    const auto [kept, fresh] = tickets_.emplace(read.id, read);
-    if (fresh) Index(kept->second);
+    const auto [stored, fresh] = tickets_.emplace(read.id, read);
+    if (fresh) Index(stored->second);
     return fresh;
   });
 }
@@ -78,44 +78,44 @@ void Locks::Load() {
 // ---- changes
 
 Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string& user, std::uint64_t now_ns) {
-  Ticket asked = MakeTicket(request, user, now_ns);
-  const Lock* lock = FindLock(asked.lock);
-  const bool overtakes = QUORATE_BUG(lock_reader_overtakes_writer) && asked.mode == LockMode::kShared;
-  const bool at_once = lock == nullptr || ((lock->waiters.empty() || overtakes) && Fits(asked, *lock));
-  if (!asked.own_session && !sessions_.Exists(asked.session)) return errors::SessionNotFound(AsSession(asked.session));
-  RETURN_IF_ERROR(CheckCapacity(asked, lock));
+  Ticket new_ticket = MakeTicket(request, user, now_ns);
+  const Lock* lock = FindLock(new_ticket.lock);
+  const bool overtakes = QUORATE_BUG(lock_reader_overtakes_writer) && new_ticket.mode == LockMode::kShared;
+  const bool at_once = lock == nullptr || ((lock->waiters.empty() || overtakes) && Fits(new_ticket, *lock));
+  if (!new_ticket.own_session && !sessions_.Exists(new_ticket.session)) return errors::SessionNotFound(AsSession(new_ticket.session));
+  RETURN_IF_ERROR(CheckCapacity(new_ticket, lock));
   if (!at_once && request.no_wait) {
-    UseCall(asked.session, asked.call);  // or a copy that comes late would be granted to who has heard "no"
+    UseCall(new_ticket.session, new_ticket.call);  // or a copy that comes late would be granted to who has heard "no"
     return TicketState{errors::LockBusy(ticket(*lock->holders.begin())), {}};
   }
-  if (asked.own_session) RETURN_IF_ERROR(sessions_.Open({AsSession(asked.session), request.ttl_ms}, now_ns).status());
-  UseCall(asked.session, asked.call);
+  if (new_ticket.own_session) RETURN_IF_ERROR(sessions_.Open({AsSession(new_ticket.session), request.ttl_ms}, now_ns).status());
+  UseCall(new_ticket.session, new_ticket.call);
   // A revision, so that a restore raises it; and not the token's, or who mixes the two up would get by until it waits.
-  const TicketId id = asked.id = static_cast<TicketId>(timeline_.TakeRevision());
+  const TicketId id = new_ticket.id = static_cast<TicketId>(timeline_.AllocateRevision());
   if (at_once) {
-    asked.token = NextToken(asked.lock);
+    new_ticket.token = NextToken(new_ticket.lock);
   } else if (request.wait_ms != 0) {
-    asked.wait_until_ns = now_ns + std::min(request.wait_ms, kWaitMsMax) * kMillisecondNs;
+    new_ticket.wait_until_ns = now_ns + std::min(request.wait_ms, kWaitMsMax) * kMillisecondNs;
   }
-  ticket_rows_.Put(OrderedNumber(asked.id), nullptr, asked);
-  const Ticket& kept = tickets_.emplace_hint(tickets_.end(), id, std::move(asked))->second;
-  Index(kept);
-  return TicketState{{}, Info(kept, now_ns)};
+  ticket_rows_.Put(OrderedNumber(new_ticket.id), nullptr, new_ticket);
+  const Ticket& stored = tickets_.emplace_hint(tickets_.end(), id, std::move(new_ticket))->second;
+  Index(stored);
+  return TicketState{{}, Info(stored, now_ns)};
 }
 
-Status Locks::CheckCapacity(const Ticket& asked, const Lock* lock) const {
+Status Locks::CheckCapacity(const Ticket& new_ticket, const Lock* lock) const {
   if (tickets_.size() >= limits_.tickets) return errors::LockLimit(limits_.tickets, "holders and waiters of all locks");
   if (lock == nullptr) return {};
   if (lock->waiters.size() >= limits_.waiters) {
-    return errors::LockLimit(limits_.waiters, "waiters for lock " + QuoteName(asked.lock));
+    return errors::LockLimit(limits_.waiters, "waiters for lock " + QuoteName(new_ticket.lock));
   }
-  if (asked.mode != LockMode::kSemaphore || lock->semaphore_tickets == 0 || lock->places == asked.places) return {};
-  return Status::InvalidArgument("quorate: semaphore " + QuoteName(asked.lock) + " is in use with " +
-                                 std::to_string(lock->places) + " places, not " + std::to_string(asked.places));
+  if (new_ticket.mode != LockMode::kSemaphore || lock->semaphore_tickets == 0 || lock->places == new_ticket.places) return {};
+  return Status::InvalidArgument("quorate: semaphore " + QuoteName(new_ticket.lock) + " is in use with " +
+                                 std::to_string(lock->places) + " places, not " + std::to_string(new_ticket.places));
 }
 
-bool Locks::Fits(const Ticket& asked, const Lock& lock) const {
-  return lock.holders.empty() || FitsBeside(asked, ticket(*lock.holders.begin()), lock.holders.size());
+bool Locks::Fits(const Ticket& candidate, const Lock& lock) const {
+  return lock.holders.empty() || FitsBeside(candidate, ticket(*lock.holders.begin()), lock.holders.size());
 }
 
 void Locks::End(TicketId id, Status why) {
@@ -199,7 +199,7 @@ Status Locks::WhyNotToGrant(const Ticket& waiter, std::uint64_t now_ns) const {
 
 Revision Locks::NextToken(const std::string& name) {
   Lock& lock = locks_[name];
-  const Revision before = std::exchange(lock.newest, timeline_.TakeRevision());
+  const Revision before = std::exchange(lock.newest, timeline_.AllocateRevision());
   lock_rows_.Put(name, before == 0 ? nullptr : &before, lock.newest);
   free_.erase(before);
   return lock.newest;

@@ -74,8 +74,8 @@ class Locks {
 
  private:
   void Load();
-  Status CheckCapacity(const Ticket& asked, const Lock* lock) const;
-  bool Fits(const Ticket& asked, const Lock& lock) const;
+  Status CheckCapacity(const Ticket& new_ticket, const Lock* lock) const;
+  bool Fits(const Ticket& candidate, const Lock& lock) const;
   Status WhyNotToGrant(const Ticket& waiter, std::uint64_t now_ns) const;
   void GrantWaiters(const std::string& name, std::uint64_t now_ns);
   Revision NextToken(const std::string& name);

@@ -14,11 +14,11 @@ namespace {
 class LocksTest : public LockFixture {};
 
 TEST_F(LocksTest, ReadersAndWritersStandInOneQueue) {
-  const Ticket writer = Take("l", 1), a = Take("l", 2, LockMode::kShared), b = Take("l", 3, LockMode::kShared);
-  const Ticket second = Take("l", 4);
+  const Ticket writer = Acquire("l", 1), a = Acquire("l", 2, LockMode::kShared), b = Acquire("l", 3, LockMode::kShared);
+  const Ticket second = Acquire("l", 4);
   EXPECT_EQ(Line("l"), "1|234");
   Release(writer);
-  const Ticket late = Take("l", 5, LockMode::kShared);
+  const Ticket late = Acquire("l", 5, LockMode::kShared);
   m_.Reopen();
   EXPECT_EQ(Line("l"), "23|45") << "a reader does not pass a writer";
   EXPECT_GT(NewsOf(a).ticket.token, writer.token);
@@ -29,21 +29,21 @@ TEST_F(LocksTest, ReadersAndWritersStandInOneQueue) {
 }
 
 TEST_F(LocksTest, EachPlaceOfASemaphoreHasItsOwnToken) {
-  const Ticket all = Take("l", 1), a = Take("l", 2, LockMode::kSemaphore), b = Take("l", 3, LockMode::kSemaphore);
-  Take("l", 4, LockMode::kSemaphore);
+  const Ticket all = Acquire("l", 1), a = Acquire("l", 2, LockMode::kSemaphore), b = Acquire("l", 3, LockMode::kSemaphore);
+  Acquire("l", 4, LockMode::kSemaphore);
   Release(all);
   EXPECT_EQ(Line("l"), "23|4");
   EXPECT_LT(NewsOf(a).ticket.token, NewsOf(b).ticket.token);
   AcquireLock wider = Wish("l", 5, LockMode::kSemaphore);
   wider.places = 3;
-  EXPECT_EQ(Ask(wider).ended.message(), "quorate: semaphore \"l\" is in use with 2 places, not 3");
+  EXPECT_EQ(TryAcquire(wider).ended.message(), "quorate: semaphore \"l\" is in use with 2 places, not 3");
   for (const std::int64_t lease : {2, 3, 4}) Do(LeaseRevokeRequest{lease});
-  EXPECT_NE(Ask(wider).ticket.token, 0);
+  EXPECT_NE(TryAcquire(wider).ticket.token, 0);
 }
 
 TEST_F(LocksTest, TokensAreOrderedWithWritesOverCompactionAndRestart) {
   const Revision before = m_.Put("k", "v");
-  const Ticket first = Take("l", 1);
+  const Ticket first = Acquire("l", 1);
   EXPECT_GT(first.token, before);
   Release(first);
   EXPECT_TRUE(Do(CompactRequest{before}).status.ok());
@@ -52,50 +52,50 @@ TEST_F(LocksTest, TokensAreOrderedWithWritesOverCompactionAndRestart) {
   const TokenInfo old = *m_->locks().Check({}, {"l", first.token});
   EXPECT_FALSE(old.holds);
   EXPECT_EQ(old.newest, first.token);
-  EXPECT_FALSE(m_->locks().Check({}, {"l", Take("other", 1).token})->holds);
+  EXPECT_FALSE(m_->locks().Check({}, {"l", Acquire("other", 1).token})->holds);
 }
 
 TEST_F(LocksTest, ARepeatGetsItsFirstTicketOrNone) {
   AcquireLock second = Wish("l", 1), first = second;
   second.call = 2;
   first.call = 1;
-  const Ticket held = Ask(second).ticket, overtaken = Ask(first).ticket;
+  const Ticket held = TryAcquire(second).ticket, overtaken = TryAcquire(first).ticket;
   m_.Reopen();
-  EXPECT_EQ(Ask(second).ticket.token, held.token);
-  EXPECT_EQ(Ask(first).ticket.id, overtaken.id);
+  EXPECT_EQ(TryAcquire(second).ticket.token, held.token);
+  EXPECT_EQ(TryAcquire(first).ticket.id, overtaken.id);
   EXPECT_EQ(Line("l"), "1|1") << "two threads with one owner's text exclude each other";
   EXPECT_TRUE(Release(held));
   EXPECT_FALSE(Release(held));
   m_.Reopen();
-  EXPECT_EQ(ReasonOf(Ask(second).ended), Reason::kTicketEnded);
+  EXPECT_EQ(ReasonOf(TryAcquire(second).ended), Reason::kTicketEnded);
   EXPECT_EQ(Refusal(RenewLock{NameOf(held)}), Reason::kTicketEnded);
   EXPECT_EQ(Line("l"), "1|");
   first.lock = "other";
-  EXPECT_EQ(Ask(first).ended.code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(TryAcquire(first).ended.code(), StatusCode::kInvalidArgument);
 }
 
 TEST_F(LocksTest, WhatWasTriedInVainOrGivenUpIsNotGrantedLater) {
-  const Ticket held = Take("l", 1);
+  const Ticket held = Acquire("l", 1);
   AcquireLock attempt = Wish("l", 2);
   attempt.no_wait = true;
   attempt.call = 1;
-  EXPECT_EQ(Ask(attempt).ended.message(), "quorate: lock \"l\" is held by ticket 2 of \"o1\"");
+  EXPECT_EQ(TryAcquire(attempt).ended.message(), "quorate: lock \"l\" is held by ticket 2 of \"o1\"");
   Release(held);
-  EXPECT_EQ(ReasonOf(Ask(attempt).ended), Reason::kTicketEnded);
+  EXPECT_EQ(ReasonOf(TryAcquire(attempt).ended), Reason::kTicketEnded);
   Do(ReleaseLock{{"l", 2, 0, ++attempt.call}});
-  EXPECT_EQ(ReasonOf(Ask(attempt).ended), Reason::kTicketEnded);
+  EXPECT_EQ(ReasonOf(TryAcquire(attempt).ended), Reason::kTicketEnded);
   EXPECT_EQ(Line("l"), "|");
 }
 
 TEST_F(LocksTest, NobodyIsGrantedWhoseTimeIsOver) {
-  const Ticket held = Take("l", 1), dead = Take("l", 2);
+  const Ticket held = Acquire("l", 1), dead = Acquire("l", 2);
   AcquireLock impatient = Wish("l", 3);
   impatient.wait_ms = 1'000;
-  const Ticket soon = Ask(impatient).ticket;
+  const Ticket soon = TryAcquire(impatient).ticket;
   impatient.wait_ms = 10'000;
-  const Ticket later = Ask(impatient).ticket;
+  const Ticket later = TryAcquire(impatient).ticket;
   impatient.wait_ms = UINT64_MAX;
-  Ask(impatient);
+  TryAcquire(impatient);
   Lead();
   EXPECT_EQ(ReasonOf(NewsOf(soon).ended), Reason::kLockBusy);
   EXPECT_EQ(Line("l"), "1|233");
@@ -108,24 +108,24 @@ TEST_F(LocksTest, NobodyIsGrantedWhoseTimeIsOver) {
 }
 
 TEST_F(LocksTest, ASessionOfItsOwnLivesFromTheGrantAndEndsWithTheTicket) {
-  const Ticket held = Take("l", 1);
+  const Ticket held = Acquire("l", 1);
   AcquireLock own = Wish("l", 20);
   own.ttl_ms = 3'000;
-  const Ticket waiter = Ask(own).ticket;
+  const Ticket waiter = TryAcquire(own).ticket;
   m_.time_ns = 2 * kSecond;
   Release(held);
   EXPECT_EQ(NewsOf(waiter).ticket.ttl_left_ms, 3'000u);
   Release(waiter);
   EXPECT_FALSE(m_->LastSequence(SessionId(20)).has_value());
-  const Ticket again = Ask(own).ticket;
+  const Ticket again = TryAcquire(own).ticket;
   m_.Put("k", "v", 20);
   Release(again);
   EXPECT_EQ(m_.Value("k"), "v") << "a release deletes no key";
 }
 
 TEST_F(LocksTest, AnothersTicketIsEndedByBreakingAlone) {
-  const Ticket held = Take("l", 1);
-  Take("l", 2);
+  const Ticket held = Acquire("l", 1);
+  Acquire("l", 2);
   EXPECT_EQ(Refusal(ReleaseLock{{"l", 2, held.id}}), Reason::kTicketOfAnother);
   EXPECT_EQ(Refusal(RenewLock{{"m", 1, held.id}}), Reason::kTicketOfAnother);
   EXPECT_EQ(Do(BreakLock{"l", 0, "ann", ""}).status.code(), StatusCode::kInvalidArgument);
@@ -142,23 +142,23 @@ TEST_F(LocksTest, WhoAwaitsAtAMemberThatInstallsASnapshotIsTold) {
   const auto teach = [&] {
     EXPECT_TRUE(behind.Install(m_.Rows(*m_->OpenSnapshot()), m_->applied(), m_->StateHash()).ok());
   };
-  const Ticket held = Take("l", 1), waiter = Take("l", 2);
+  const Ticket held = Acquire("l", 1), waiter = Acquire("l", 2);
   teach();
-  std::vector<Revision> told;
-  behind->locks().Await({}, {"l", waiter.id, true}, [&told](const auto& news) { told.push_back(news->ticket.token); });
+  std::vector<Revision> tokens;
+  behind->locks().Await({}, {"l", waiter.id, true}, [&tokens](const auto& news) { tokens.push_back(news->ticket.token); });
   Release(held);
   teach();
   behind->locks().Pump();
-  EXPECT_THAT(told, testing::ElementsAre(NewsOf(waiter).ticket.token));
+  EXPECT_THAT(tokens, testing::ElementsAre(NewsOf(waiter).ticket.token));
 }
 
 TEST_F(LocksTest, ListsComeInPages) {
-  Take("a", 1);
-  Take("b1", 1);
-  Release(Take("b2", 1));
+  Acquire("a", 1);
+  Acquire("b1", 1);
+  Release(Acquire("b2", 1));
   Do(AddGuard{"b3", "p"});
-  Take("b4", 1);
-  Take("c", 1);
+  Acquire("b4", 1);
+  Acquire("c", 1);
   LocksQuery query{"", "b", "", 1, 1};
   std::string names;
   for (bool more = true; more; names += query.after) {
@@ -171,12 +171,12 @@ TEST_F(LocksTest, ListsComeInPages) {
 
 TEST_F(LocksTest, AHundredThousandWaitAndAReleaseWakesOne) {
   m_.check_hash = false;
-  const Ticket held = Take("l", 1);
+  const Ticket held = Acquire("l", 1);
   std::size_t woken = 0;
   for (std::size_t i = 0; i < LockLimits().waiters; ++i) {
-    m_->locks().Await({}, {"l", Take("l", 2).id, true}, [&woken](const auto&) { ++woken; });
+    m_->locks().Await({}, {"l", Acquire("l", 2).id, true}, [&woken](const auto&) { ++woken; });
   }
-  EXPECT_EQ(Ask(Wish("l", 3)).ended.message(), "quorate: there are 100000 waiters for lock \"l\", which is the limit");
+  EXPECT_EQ(TryAcquire(Wish("l", 3)).ended.message(), "quorate: there are 100000 waiters for lock \"l\", which is the limit");
   Release(held);
   EXPECT_EQ(woken, 1u);
   Do(LeaseRevokeRequest{2});
@@ -190,10 +190,10 @@ class SmallLockLimitsTest : public LockFixture {
 };
 
 TEST_F(SmallLockLimitsTest, NothingGrowsWithoutBound) {
-  const Ticket a = Take("a", 1), b = Take("b", 1);
+  const Ticket a = Acquire("a", 1), b = Acquire("b", 1);
   EXPECT_EQ(Refusal(Wish("c", 1)), Reason::kLockLimit);
   Do(BreakLock{"b", 0, "", "first"});
-  const Ticket c = Take("c", 1);
+  const Ticket c = Acquire("c", 1);
   Release(c);
   Release(a);
   for (const char* why : {"second", "third"}) {
@@ -210,8 +210,8 @@ TEST_F(SmallLockLimitsTest, NothingGrowsWithoutBound) {
 
 // A change here is a change of the format on disk.
 TEST_F(SmallLockLimitsTest, GoldenBytesOfTheRows) {
-  Release(Take("a", 1));
-  Take("b", 1);
+  Release(Acquire("a", 1));
+  Acquire("b", 1);
   Do(BreakLock{"b", 0, "w", "y"});
   Do(AddGuard{"l", "p"});
   Do(AcquireLock{"l", "o", 1, 0, 3, 4, LockMode::kSemaphore, 5});

@@ -43,12 +43,12 @@ class LockFixture : public testing::Test {
             .mode = mode,
             .places = mode == LockMode::kSemaphore ? 2U : 0U};
   }
-  TicketState Ask(const AcquireLock& acquire) {
+  TicketState TryAcquire(const AcquireLock& acquire) {
     const CommandOutcome outcome = Do(acquire);
     return outcome.status.ok() ? std::get<TicketState>(outcome.body) : TicketState{outcome.status, {}};
   }
-  Ticket Take(std::string lock, std::int64_t session, LockMode mode = LockMode::kExclusive) {
-    const TicketState state = Ask(Wish(std::move(lock), session, mode));
+  Ticket Acquire(std::string lock, std::int64_t session, LockMode mode = LockMode::kExclusive) {
+    const TicketState state = TryAcquire(Wish(std::move(lock), session, mode));
     EXPECT_EQ(state.ended.message(), "");
     return state.ticket;
   }
@@ -69,10 +69,10 @@ class LockFixture : public testing::Test {
   }
   // Of a ticket that was granted or has ended.
   TicketState NewsOf(const Ticket& ticket) {
-    std::optional<Result<TicketState>> told;
-    m_->locks().Await(ServerIdentity(), {ticket.lock, ticket.id, true}, [&told](const auto& news) { told = news; });
+    std::optional<Result<TicketState>> result;
+    m_->locks().Await(ServerIdentity(), {ticket.lock, ticket.id, true}, [&result](const auto& news) { result = news; });
     m_->locks().Stop({ticket.id});
-    return told->ok() ? **told : TicketState{told->status(), {}};
+    return result->ok() ? **result : TicketState{result->status(), {}};
   }
   // What a leader does by itself in a second.
   void Lead() {

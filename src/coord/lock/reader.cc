@@ -12,7 +12,7 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::size_t kEndsKept = 4'096;
+constexpr std::size_t kEndNoticesMax = 4'096;
 constexpr std::size_t kListedItemsMax = 2'000;  // tickets and guards, after which a page takes no further lock
 
 }  // namespace
@@ -39,7 +39,7 @@ void LockReader::OnNotice(LockNotice notice) {
 
 void LockReader::Pump() {
   if (changed_.empty()) return;
-  std::vector<std::pair<Told, TicketState>> due;  // who is told may ask again at once
+  std::vector<std::pair<TicketCallback, TicketState>> due;  // who is told may ask again at once
   for (const TicketId ticket : std::exchange(changed_, {})) {
     for (auto it = listeners_.lower_bound({ticket, 0}); it != listeners_.end() && it->first.first == ticket;) {
       std::optional<TicketState> news = News(it->second.query);
@@ -47,16 +47,16 @@ void LockReader::Pump() {
         ++it;
         continue;
       }
-      due.emplace_back(std::move(it->second.told), *std::move(news));
+      due.emplace_back(std::move(it->second.callback), *std::move(news));
       it = listeners_.erase(it);
     }
   }
   ForgetOldEnds();
-  for (auto& [told, news] : due) told(std::move(news));
+  for (auto& [callback, news] : due) callback(std::move(news));
 }
 
 void LockReader::ForgetOldEnds() {
-  for (; end_notice_order_.size() > kEndsKept; end_notice_order_.pop_front()) ends_.erase(end_notice_order_.front());
+  for (; end_notice_order_.size() > kEndNoticesMax; end_notice_order_.pop_front()) ends_.erase(end_notice_order_.front());
 }
 
 std::optional<TicketState> LockReader::News(const AwaitTicket& query) const {
@@ -70,18 +70,18 @@ std::optional<TicketState> LockReader::News(const AwaitTicket& query) const {
   return TicketState{{}, state_->locks.Info(*ticket, state_->cluster_time.known())};
 }
 
-void LockReader::Await(const Identity& who, AwaitTicket query, Told told) {
-  if (const Status may = state_->access.CheckSeesLock(who, query.lock); !may.ok()) return told(may);
+void LockReader::Await(const Identity& who, AwaitTicket query, TicketCallback callback) {
+  if (const Status may = state_->access.CheckSeesLock(who, query.lock); !may.ok()) return callback(may);
   const Ticket* ticket = state_->locks.Find(query.ticket);
-  if (ticket != nullptr && ticket->lock != query.lock) return told(errors::TicketOfAnother(*ticket));
-  if (std::optional<TicketState> news = News(query)) return told(*std::move(news));
+  if (ticket != nullptr && ticket->lock != query.lock) return callback(errors::TicketOfAnother(*ticket));
+  if (std::optional<TicketState> news = News(query)) return callback(*std::move(news));
   const std::pair key(query.ticket, query.listener);
-  listeners_.emplace(key, Listener{std::move(query), std::move(told)});
+  listeners_.emplace(key, Listener{std::move(query), std::move(callback)});
 }
 
 void LockReader::Stop(const StopAwaiting& stop) {
   const auto listener = listeners_.extract(std::pair(stop.ticket, stop.listener));
-  if (listener) listener.mapped().told(Status(StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"));
+  if (listener) listener.mapped().callback(Status(StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"));
 }
 
 // ---- tokens and lists
@@ -110,12 +110,12 @@ Result<LockList> LockReader::List(const Identity& who, const LocksQuery& query) 
   } else {
     RETURN_IF_ERROR(CheckLockName(query.lock));
     RETURN_IF_ERROR(access.CheckSeesLock(who, query.lock));
-    list.locks.push_back(Show(query.lock, query.tickets_max));
+    list.locks.push_back(MakeLockInfo(query.lock, query.tickets_max));
   }
   if (!query.incidents) return list;
   for (const auto& [number, incident] : state_->incidents.all()) {
-    const bool asked = query.lock.empty() ? incident.lock.starts_with(query.prefix) : incident.lock == query.lock;
-    if (asked && access.CheckSeesLock(who, incident.lock).ok()) list.incidents.push_back(incident);
+    const bool matches = query.lock.empty() ? incident.lock.starts_with(query.prefix) : incident.lock == query.lock;
+    if (matches && access.CheckSeesLock(who, incident.lock).ok()) list.incidents.push_back(incident);
   }
   return list;
 }
@@ -124,32 +124,32 @@ void LockReader::ListPage(const Identity& who, const LocksQuery& query, LockList
   const std::string from = std::max(query.prefix, query.after + '\0');
   std::set<std::string> names;
   const auto gather = [&](const auto& by_name, const auto& in_use) {
-    std::size_t taken = 0;  // one more than a page tells that there are more
-    for (auto it = by_name.lower_bound(from); it != by_name.end() && taken <= query.locks_max; ++it) {
+    std::size_t count = 0;  // one more than a page tells that there are more
+    for (auto it = by_name.lower_bound(from); it != by_name.end() && count <= query.locks_max; ++it) {
       if (!it->first.starts_with(query.prefix)) break;
       if (!in_use(it->second) || !state_->access.CheckSeesLock(who, it->first).ok()) continue;
       names.insert(it->first);
-      ++taken;
+      ++count;
     }
   };
   gather(state_->locks.all(), [](const Locks::Lock& lock) { return !lock.holders.empty(); });
   gather(state_->guards.prefixes_by_lock(), [](const auto&) { return true; });
-  consul::VisitLocks(*state_->consul, from, [&, taken = std::size_t{0}](std::string name) mutable {
+  consul::VisitLocks(*state_->consul, from, [&, count = std::size_t{0}](std::string name) mutable {
     if (!name.starts_with(query.prefix)) return false;
     if (!state_->access.CheckSeesLock(who, name).ok()) return true;
     names.insert(std::move(name));
-    return ++taken <= query.locks_max;
+    return ++count <= query.locks_max;
   });
   std::size_t items = 0;
   for (const std::string_view name : names) {
     list->more = list->locks.size() == query.locks_max || items >= kListedItemsMax;
     if (list->more) return;
-    const LockInfo& shown = list->locks.emplace_back(Show(name, query.tickets_max));
-    items += shown.holders.size() + shown.waiters.size() + shown.guards.size();
+    const LockInfo& listed = list->locks.emplace_back(MakeLockInfo(name, query.tickets_max));
+    items += listed.holders.size() + listed.waiters.size() + listed.guards.size();
   }
 }
 
-LockInfo LockReader::Show(std::string_view name, std::size_t tickets_max) const {
+LockInfo LockReader::MakeLockInfo(std::string_view name, std::size_t tickets_max) const {
   const Locks& locks = state_->locks;
   LockInfo info;
   info.name = name;
@@ -157,15 +157,15 @@ LockInfo LockReader::Show(std::string_view name, std::size_t tickets_max) const 
   const Guards::Index& guards = state_->guards.prefixes_by_lock();
   if (const auto own = guards.find(name); own != guards.end())
     info.guards.assign(own->second.begin(), own->second.end());
-  const auto show = [&](const absl::btree_set<TicketId>& ids, std::vector<TicketInfo>* shown) {
-    for (auto id = ids.begin(); id != ids.end() && shown->size() < tickets_max; ++id) {
-      shown->push_back(locks.Info(locks.ticket(*id), state_->cluster_time.known()));
+  const auto add_tickets = [&](const absl::btree_set<TicketId>& ids, std::vector<TicketInfo>* listed) {
+    for (auto id = ids.begin(); id != ids.end() && listed->size() < tickets_max; ++id) {
+      listed->push_back(locks.Info(locks.ticket(*id), state_->cluster_time.known()));
     }
     return ids.size();
   };
   if (const Locks::Lock* lock = locks.FindLock(name)) {
-    info.holder_count = show(lock->holders, &info.holders);
-    info.waiter_count = show(lock->waiters, &info.waiters);
+    info.holder_count = add_tickets(lock->holders, &info.holders);
+    info.waiter_count = add_tickets(lock->waiters, &info.waiters);
   }
   consul::AddHolder(*state_->consul, state_->cluster_time.known(), &info);
   return info;

@@ -26,7 +26,7 @@ struct State;
 
 class LockReader {
  public:
-  using Told = std::function<void(Result<TicketState>)>;
+  using TicketCallback = std::function<void(Result<TicketState>)>;
 
   explicit LockReader(const State& state) : state_(&state) {}
   void Rebase(const State& state);
@@ -35,7 +35,7 @@ class LockReader {
 
   Result<TokenInfo> Check(const Identity& who, const TokenQuery& query) const;
   Result<LockList> List(const Identity& who, const LocksQuery& query) const;
-  void Await(const Identity& who, AwaitTicket query, Told told);
+  void Await(const Identity& who, AwaitTicket query, TicketCallback callback);
   void Stop(const StopAwaiting& stop);
 
   std::size_t listeners() const { return listeners_.size(); }
@@ -45,13 +45,13 @@ class LockReader {
  private:
   struct Listener {
     AwaitTicket query;
-    Told told;
+    TicketCallback callback;
   };
 
   std::optional<TicketState> News(const AwaitTicket& query) const;
   void ForgetOldEnds();
   void ListPage(const Identity& who, const LocksQuery& query, LockList* list) const;
-  LockInfo Show(std::string_view name, std::size_t tickets_max) const;
+  LockInfo MakeLockInfo(std::string_view name, std::size_t tickets_max) const;
 
   const State* state_;
   std::multimap<std::pair<TicketId, std::uint64_t>, Listener> listeners_;

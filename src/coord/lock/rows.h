@@ -54,12 +54,12 @@ class LockRows {
   explicit LockRows(Tables& tables) : tables_(tables) {}
 
   // take(rest, value) says whether the row makes sense.
-  template <class Take>
-  void Load(Take take) {
+  template <class Visitor>
+  void Load(Visitor visit) {
     tables_.Scan(store::Table::kLock, [&](std::string_view key, std::string_view row) {
       if (!key.starts_with(static_cast<char>(kRow))) return;
       std::optional<Value> value = DecodeFieldsRow<Value>(row);
-      if (!value || !take(key.substr(1), *std::move(value))) tables_.Damaged("the table of locks");
+      if (!value || !visit(key.substr(1), *std::move(value))) tables_.Damaged("the table of locks");
     });
   }
   // `before`: what the row holds; null if there is none.

@@ -21,7 +21,7 @@ auto EndSessions(const std::vector<std::int64_t>& ids, const Execution& run, End
     EndZnodeSession(SessionId(static_cast<std::uint64_t>(id)), run);
     run.state.locks.OnSessionEnded(id);
   }
-  run.SettleLocks();
+  run.GrantFreedLocks();
   return response;
 }
 

@@ -6,7 +6,7 @@
 namespace quorate::coord {
 namespace {
 
-Result<std::monostate> WithoutAnswer(const Status& status) {
+Result<std::monostate> ToEmptyResult(const Status& status) {
   if (!status.ok()) return status;
   return std::monostate();
 }
@@ -14,19 +14,19 @@ Result<std::monostate> WithoutAnswer(const Status& status) {
 }  // namespace
 
 Result<std::monostate> Execute(const PutSpace& put, const Execution& run) {
-  return WithoutAnswer(run.state.spaces.Put(put.row));
+  return ToEmptyResult(run.state.spaces.Put(put.row));
 }
 
 Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run) {
-  return WithoutAnswer(run.state.spaces.Erase(erase.group, erase.version));
+  return ToEmptyResult(run.state.spaces.Erase(erase.group, erase.version));
 }
 
 Result<std::monostate> Execute(const PutPolicy& put, const Execution& run) {
-  return WithoutAnswer(run.state.spaces.SetPolicy(put.row));
+  return ToEmptyResult(run.state.spaces.SetPolicy(put.row));
 }
 
-Result<std::monostate> Execute(const SetDesiredConfig& follow, const Execution& run) {
-  return WithoutAnswer(run.state.spaces.Follow(follow.row));
+Result<std::monostate> Execute(const SetDesiredConfig& command, const Execution& run) {
+  return ToEmptyResult(run.state.spaces.SetDesiredConfig(command.row));
 }
 
 }  // namespace quorate::coord

@@ -47,6 +47,6 @@ inline constexpr auto kFields<SetDesiredConfig> = std::tuple(&SetDesiredConfig::
 Result<std::monostate> Execute(const PutSpace& put, const Execution& run);
 Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run);
 Result<std::monostate> Execute(const PutPolicy& put, const Execution& run);
-Result<std::monostate> Execute(const SetDesiredConfig& follow, const Execution& run);
+Result<std::monostate> Execute(const SetDesiredConfig& command, const Execution& run);
 
 }  // namespace quorate::coord

@@ -110,7 +110,7 @@ Status SpaceTable::SetPolicy(std::string_view row) {
   return {};
 }
 
-Status SpaceTable::Follow(std::string_view row) {
+Status SpaceTable::SetDesiredConfig(std::string_view row) {
   std::optional<DesiredConfig> config = DecodeDesiredConfigRow(row);
   if (!config) return BadSpaceRow();
   if (config->generation <= desired_config_.generation && !QUORATE_BUG(fleet_follows_older_generation)) return {};

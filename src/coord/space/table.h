@@ -27,7 +27,7 @@ class SpaceTable {
   Status Put(std::string_view row);
   Status Erase(GroupId group, std::uint64_t version);
   Status SetPolicy(std::string_view row);
-  Status Follow(std::string_view row);
+  Status SetDesiredConfig(std::string_view row);
 
   const std::map<GroupId, Space>& all() const { return spaces_; }
   const Space* Find(GroupId group) const;

@@ -9,10 +9,10 @@
 namespace quorate::coord::errors {
 
 inline Status NoSuchSpace(std::string_view name) {
-  constexpr std::size_t kShownMax = 64;
-  std::string shown(name.substr(0, kShownMax));
-  for (char& c : shown) c = c < ' ' || c > '~' ? '?' : c;
-  return Make(Reason::kSpaceUnknown, StatusCode::kNotFound, "quorate: there is no space \"" + shown + "\"");
+  constexpr std::size_t kNameBytesMax = 64;
+  std::string printable(name.substr(0, kNameBytesMax));
+  for (char& c : printable) c = c < ' ' || c > '~' ? '?' : c;
+  return Make(Reason::kSpaceUnknown, StatusCode::kNotFound, "quorate: there is no space \"" + printable + "\"");
 }
 inline Status SpaceDeleted() {
   return Make(Reason::kSpaceDeleted, StatusCode::kFailedPrecondition, "quorate: the space was deleted");

@@ -24,14 +24,14 @@ bool Reservations::Load(std::string_view key, std::string_view row) {
   if (!key.starts_with(kReservationRow)) return false;
   std::optional<Reservation> reservation = Decode<Reservation>(row);
   if (!reservation || begins_.contains(reservation->serial)) return false;
-  Keep(std::string(key.substr(1)), *std::move(reservation));
+  AddToIndex(std::string(key.substr(1)), *std::move(reservation));
   return true;
 }
 
-void Reservations::Keep(const std::string& name, Reservation reservation) {
-  const Reservation& kept = all_[name] = std::move(reservation);
-  begins_[kept.serial] = kept.from_ns;
-  claimed_.Add({.number = kept.serial}, kept.locks);
+void Reservations::AddToIndex(const std::string& name, Reservation reservation) {
+  const Reservation& stored = all_[name] = std::move(reservation);
+  begins_[stored.serial] = stored.from_ns;
+  claimed_.Add({.number = stored.serial}, stored.locks);
 }
 
 void Reservations::Put(const std::string& name, Reservation reservation) {
@@ -39,7 +39,7 @@ void Reservations::Put(const std::string& name, Reservation reservation) {
   std::string row = Encode(reservation);
   if (row.size() > kReservationBytesMax) return;
   tables_.Insert(store::Table::kIntent, kReservationRow + name, Bytes(std::move(row)));
-  Keep(name, std::move(reservation));
+  AddToIndex(name, std::move(reservation));
 }
 
 std::uint64_t Reservations::NextSerial(std::uint64_t now_ns) const {

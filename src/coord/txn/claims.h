@@ -42,7 +42,7 @@ class Reservations {
 
  private:
   void Put(const std::string& name, Reservation reservation);
-  void Keep(const std::string& name, Reservation reservation);
+  void AddToIndex(const std::string& name, Reservation reservation);
   std::uint64_t NextSerial(std::uint64_t now_ns) const;
 
   Tables& tables_;

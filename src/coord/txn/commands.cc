@@ -29,7 +29,7 @@ Settled EndPart(const Intent& intent, ParticipantState end, const Execution& run
   return settled;
 }
 
-Settled TakeStep(const Step& step, const Execution& run) {
+Settled ApplyPartAction(const Step& step, const Execution& run) {
   Intents& intents = run.state.participant->intents();
   const Intent* intent = step.record.empty() ? intents.Find(step.attempt) : intents.HolderOf(step.record);
   if (intent == nullptr && !step.record.empty()) return {{Stage::kForgotten}};
@@ -76,12 +76,12 @@ std::uint64_t AddsBytes(const PreparePart& part) {
   return AddsBytes(*part.request);
 }
 
-Result<PartReply> Execute(const SettleParts& settle, const Execution& run) {
-  const auto steps = across::Decode<std::vector<across::Step>>(settle.steps);
+Result<PartReply> Execute(const ApplyPartActions& command, const Execution& run) {
+  const auto steps = across::Decode<std::vector<across::Step>>(command.steps);
   if (!steps) return errors::NoPartMessage();
   std::vector<across::Settled> all;
   all.reserve(steps->size());
-  for (const across::Step& step : *steps) all.push_back(across::TakeStep(step, run));
+  for (const across::Step& step : *steps) all.push_back(across::ApplyPartAction(step, run));
   return PartReply{across::Encode(all)};
 }
 

@@ -26,7 +26,7 @@ struct PreparePart {  // answers a Vote
   std::shared_ptr<const TxnRequest> request = {};  // never null where it is encoded or executed
   std::vector<Unchanged> unchanged = {};
 };
-struct SettleParts {  // answers a Settled for each
+struct ApplyPartActions {  // answers a Settled for each
   std::string steps;
 };
 struct ForgetOutcomes {  // a bounded number of those whose ids were made before
@@ -49,12 +49,12 @@ using SettlingKind =
 using TransactionKinds = Kinds<
     Kind<PreparePart, PartReply,
          KindRules{.number = 70, .caller = Caller::kUser, .level = kTransactionsLevel, .needs_agreeing_members = true}>,
-    SettlingKind<SettleParts, 71>, SettlingKind<ForgetOutcomes, 72>, SettlingKind<SetGate, 73>>;
+    SettlingKind<ApplyPartActions, 71>, SettlingKind<ForgetOutcomes, 72>, SettlingKind<SetGate, 73>>;
 
 template <>
 inline constexpr auto kFields<Unchanged> = std::tuple(&Unchanged::key, &Unchanged::end, &Unchanged::since);
 template <>
-inline constexpr auto kFields<SettleParts> = std::tuple(&SettleParts::steps);
+inline constexpr auto kFields<ApplyPartActions> = std::tuple(&ApplyPartActions::steps);
 template <>
 inline constexpr auto kFields<ForgetOutcomes> = std::tuple(&ForgetOutcomes::before_ms);
 template <>
@@ -71,7 +71,7 @@ std::uint64_t AddsBytes(const PreparePart& part);
 void Need(const PreparePart& part, const State& state, store::ReadSet* reads);
 
 Result<PartReply> Execute(const PreparePart& part, const Execution& run);
-Result<PartReply> Execute(const SettleParts& settle, const Execution& run);
+Result<PartReply> Execute(const ApplyPartActions& command, const Execution& run);
 Result<PartReply> Execute(const ForgetOutcomes& forget, const Execution& run);
 Result<PartReply> Execute(const SetGate& gate, const Execution& run);
 

@@ -39,14 +39,14 @@ class CostedSpace {
     const AttemptSpec spec{AttemptOf(number), CommitMode::kVotes, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
     Apply(PreparePart{Encode(spec), std::make_shared<const TxnRequest>(std::move(request))});
   }
-  void Settle(std::uint64_t attempts, Move move) {
+  void ApplyAction(std::uint64_t attempts, Move move) {
     std::vector<Step> steps;
     for (std::uint64_t number = 1; number <= attempts; ++number) steps.push_back({AttemptOf(number), move});
-    Apply(SettleParts{Encode(steps)});
+    Apply(ApplyPartActions{Encode(steps)});
   }
-  Status Ask(const PartQuery& query, const Identity& who = ServerIdentity()) {
+  Status RunQuery(const PartQuery& query, const Identity& who = ServerIdentity()) {
     machine->participant().ObstaclesOf(who, query);
-    return machine->participant().Answer(who, query, nullptr).status();
+    return machine->participant().AnswerQuery(who, query, nullptr).status();
   }
 
   MachineHarness machine;
@@ -60,8 +60,8 @@ void ExpectLinearPart(const std::vector<OpAt>& kinds) {
     CostedSpace space;
     return MeasureCost([&] {
       space.Prepare(1, CostedSpace::ForKeys(n, kinds));
-      space.Settle(1, {Move::Verb::kSeal});
-      space.Settle(1, {Move::Verb::kFinish, Stage::kFirst});
+      space.ApplyAction(1, {Move::Verb::kSeal});
+      space.ApplyAction(1, {Move::Verb::kFinish, Stage::kFirst});
     });
   }));
 }
@@ -110,9 +110,9 @@ TEST(TransactionCostTest, EndingListingAndForgettingManyPartsIsLinear) {
     for (std::size_t i = 1; i <= n; ++i) space.Prepare(i, {{}, {CostedSpace::Put(CostedSpace::KeyAt(i))}, {}});
     return MeasureCost([&] {
       space.Apply(SetGate{1, 1'000});
-      EXPECT_TRUE(space.Ask({Encode(Question())}).ok());
-      space.Settle(n, {Move::Verb::kFinish, Stage::kFirst});
-      space.Settle(n, {Move::Verb::kForget});
+      EXPECT_TRUE(space.RunQuery({Encode(Question())}).ok());
+      space.ApplyAction(n, {Move::Verb::kFinish, Stage::kFirst});
+      space.ApplyAction(n, {Move::Verb::kForget});
       space.Apply(ForgetOutcomes{n + 1});
       space.Apply(SetGate{1, 0});
     });
@@ -127,7 +127,7 @@ TEST(TransactionCostTest, ARefusalForMissingRightsVisitsNoKey) {
     space.Apply(GrantRole{"root", "root"});
     space.Apply(AuthEnable{});
     const PartQuery query = PrecheckOf({{}, std::vector<RequestOp>(100, RangeRequest{"k", "l"}), {}}, {});
-    return MeasureCost([&] { EXPECT_EQ(ReasonOf(space.Ask(query, Identity())), Reason::kUserNameEmpty); });
+    return MeasureCost([&] { EXPECT_EQ(ReasonOf(space.RunQuery(query, Identity())), Reason::kUserNameEmpty); });
   }));
 }
 

@@ -32,25 +32,25 @@ bool Intents::Load(std::string_view key, std::string_view row) {
   }
   std::optional<Intent> intent = Decode<Intent>(row);
   if (!intent || key != IntentKey(intent->spec.attempt)) return false;
-  Kept& kept = all_[intent->spec.attempt];
-  kept = {*std::move(intent), Bytes::Copy(row)};
-  Index(kept);
-  if (QUORATE_BUG(across_holds_lost_at_a_start)) lock_index_.Remove(kept.spec.attempt, kept.locks);
+  StoredIntent& stored = all_[intent->spec.attempt];
+  stored = {*std::move(intent), Bytes::Copy(row)};
+  Index(stored);
+  if (QUORATE_BUG(across_holds_lost_at_a_start)) lock_index_.Remove(stored.spec.attempt, stored.locks);
   return true;
 }
 
 void Intents::Put(Intent intent) {
   Bytes row(Encode(intent));
   const auto [place, fresh] = all_.try_emplace(intent.spec.attempt);
-  Kept& kept = place->second;
+  StoredIntent& stored = place->second;
   if (fresh) {
     tables_.Insert(store::Table::kIntent, IntentKey(place->first), row);
   } else {
-    tables_.Replace(store::Table::kIntent, IntentKey(place->first), kept.row.view(), row);
-    Unindex(kept);
+    tables_.Replace(store::Table::kIntent, IntentKey(place->first), stored.row.view(), row);
+    Unindex(stored);
   }
-  kept = {std::move(intent), std::move(row)};
-  Index(kept);
+  stored = {std::move(intent), std::move(row)};
+  Index(stored);
 }
 
 void Intents::Erase(AttemptId attempt) {
@@ -70,16 +70,16 @@ void Intents::Forget(AttemptId attempt) {
   mark->second = attempt;
 }
 
-void Intents::Index(const Kept& kept) {
-  lock_index_.Add(kept.spec.attempt, kept.locks);
-  if (kept.state.stage == Stage::kPrepared) ++prepared_;
-  bytes_ += kept.row.size();
+void Intents::Index(const StoredIntent& stored) {
+  lock_index_.Add(stored.spec.attempt, stored.locks);
+  if (stored.state.stage == Stage::kPrepared) ++prepared_;
+  bytes_ += stored.row.size();
 }
 
-void Intents::Unindex(const Kept& kept) {
-  lock_index_.Remove(kept.spec.attempt, kept.locks);
-  if (kept.state.stage == Stage::kPrepared) --prepared_;
-  bytes_ -= kept.row.size();
+void Intents::Unindex(const StoredIntent& stored) {
+  lock_index_.Remove(stored.spec.attempt, stored.locks);
+  if (stored.state.stage == Stage::kPrepared) --prepared_;
+  bytes_ -= stored.row.size();
 }
 
 const Intent* Intents::Find(const AttemptId& attempt) const {

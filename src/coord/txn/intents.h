@@ -20,7 +20,7 @@ namespace quorate::coord::across {
 
 class Intents {
  public:
-  struct Kept : Intent {
+  struct StoredIntent : Intent {
     Bytes row;
   };
 
@@ -34,17 +34,17 @@ class Intents {
   const Intent* Find(const AttemptId& attempt) const;
   const Intent* HolderOf(const std::string& id) const;
   ParticipantState StateOf(const AttemptId& attempt) const;
-  const std::map<AttemptId, Kept>& all() const { return all_; }
+  const std::map<AttemptId, StoredIntent>& all() const { return all_; }
   const IntentLockIndex& lock_index() const { return lock_index_; }
   std::size_t prepared() const { return prepared_; }
   bool full() const;
 
  private:
-  void Index(const Kept& kept);
-  void Unindex(const Kept& kept);
+  void Index(const StoredIntent& stored);
+  void Unindex(const StoredIntent& stored);
 
   Tables& tables_;
-  std::map<AttemptId, Kept> all_;
+  std::map<AttemptId, StoredIntent> all_;
   std::map<ReplicaId, AttemptId> marks_;
   IntentLockIndex lock_index_;
   std::size_t prepared_ = 0;

@@ -20,8 +20,8 @@ inline constexpr auto kFields<across::AttemptSpec> = std::tuple(
     &across::AttemptSpec::attempt, &across::AttemptSpec::mode, &across::AttemptSpec::groups, &across::AttemptSpec::id, &across::AttemptSpec::made_ms,
     &across::AttemptSpec::digest, &across::AttemptSpec::may_wait, &across::AttemptSpec::compares_failed);
 template <>
-inline constexpr auto kFields<across::BranchAnswer> =
-    std::tuple(&across::BranchAnswer::code, &across::BranchAnswer::refusal, &across::BranchAnswer::responses);
+inline constexpr auto kFields<across::BranchResult> =
+    std::tuple(&across::BranchResult::code, &across::BranchResult::refusal, &across::BranchResult::responses);
 template <>
 inline constexpr auto kFields<across::Vote> =
     std::tuple(&across::Vote::state, &across::Vote::repeated, &across::Vote::unchanged, &across::Vote::revision,
@@ -56,9 +56,9 @@ template <>
 inline constexpr auto kFields<across::Reservation> =
     std::tuple(&across::Reservation::serial, &across::Reservation::from_ns, &across::Reservation::until_ns, &across::Reservation::locks);
 template <>
-inline constexpr auto kFields<across::KeptOutcome> =
-    std::tuple(&across::KeptOutcome::digest, &across::KeptOutcome::succeeded, &across::KeptOutcome::compares_hold,
-               &across::KeptOutcome::revision, &across::KeptOutcome::responses);
+inline constexpr auto kFields<across::StoredOutcome> =
+    std::tuple(&across::StoredOutcome::digest, &across::StoredOutcome::succeeded, &across::StoredOutcome::compares_hold,
+               &across::StoredOutcome::revision, &across::StoredOutcome::responses);
 template <>
 inline constexpr auto kFields<across::OutcomeBounds> =
     std::tuple(&across::OutcomeBounds::forgotten, &across::OutcomeBounds::oldest_ms, &across::OutcomeBounds::newest_ms);
@@ -93,7 +93,7 @@ template struct Codec<std::vector<PreparedPartInfo>>;
 template struct Codec<TurnedAway>;
 template struct Codec<Intent>;
 template struct Codec<Reservation>;
-template struct Codec<KeptOutcome>;
+template struct Codec<StoredOutcome>;
 template struct Codec<OutcomeBounds>;
 
 std::size_t FirstPlaceOf(const AttemptSpec& spec, bool default_last) {

@@ -51,7 +51,7 @@ inline constexpr std::uint32_t kDefaultLastLevel = 11;
 // Returns the index in `terms.groups` of the space that a patient attempt prepares first.
 std::size_t FirstPlaceOf(const AttemptSpec& spec, bool default_last);
 
-struct BranchAnswer {
+struct BranchResult {
   std::uint32_t code = 0;  // a StatusCode: it cannot run
   std::string refusal = {};
   std::string responses = {};  // EncodeResponses; empty: they were not kept
@@ -61,7 +61,7 @@ struct Vote {
   bool repeated = false;
   bool unchanged = false;  // of a Question with `since`; nothing else is said then
   Revision revision = 0;
-  BranchAnswer first = {}, second = {};
+  BranchResult first = {}, second = {};
 };
 
 struct Step {
@@ -133,7 +133,7 @@ struct Reservation {
   std::uint64_t from_ns = 0, until_ns = 0;  // cluster time
   IntentLocks locks = {};
 };
-struct KeptOutcome {
+struct StoredOutcome {
   std::uint64_t digest = 0;
   bool succeeded = false, compares_hold = false;
   Revision revision = 0;

@@ -41,7 +41,7 @@ struct Needs {
 // The lock whose holders it may change; null: none.
 const std::string* LockChangedBy(const State& state, const CommandBody& body) {
   if (const auto* release = std::get_if<ReleaseLock>(&body)) return &release->of.lock;
-  if (const auto* take = std::get_if<BreakLock>(&body)) return &take->lock;
+  if (const auto* break_lock = std::get_if<BreakLock>(&body)) return &break_lock->lock;
   const auto* acquire = std::get_if<AcquireLock>(&body);
   if (acquire == nullptr) return nullptr;
   const Ticket* holder = state.locks.NewestHolder(acquire->lock);

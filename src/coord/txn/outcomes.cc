@@ -35,9 +35,9 @@ Outcomes::Outcomes(Tables& tables, store::WriteBuffer& buffer) : tables_(tables)
   bounds_ = Decode<OutcomeBounds>(row->view()).value_or(OutcomeBounds());
   if (bounds_.newest_ms == 0) tables_.Damaged("the table of outcomes");
   if (!QUORATE_BUG(across_outcomes_lost_at_a_start)) cold_ = OutcomeKey(bounds_.newest_ms + 1, {});
-  tables_.Scan(store::Table::kDedup, [this](std::string_view key, std::string_view kept) {
+  tables_.Scan(store::Table::kDedup, [this](std::string_view key, std::string_view stored) {
     if (key == kBoundsKey) return;
-    bytes_ += key.size() + kept.size();
+    bytes_ += key.size() + stored.size();
     ++cold_counts_[MadeMsOf(key) / kCountedMs];
   });
 }
@@ -116,34 +116,34 @@ Outcomes::Rows Outcomes::InEngine(const Span& span) const {
   return rows;
 }
 
-Result<std::optional<KeptOutcome>> Outcomes::Find(const AttemptSpec& spec) const {
-  if (spec.made_ms == 0) return std::optional<KeptOutcome>();
+Result<std::optional<StoredOutcome>> Outcomes::Find(const AttemptSpec& spec) const {
+  if (spec.made_ms == 0) return std::optional<StoredOutcome>();
   const RowName name = NameOf(spec);
   const std::string& key = name.key;
   if (key <= bounds_.forgotten) return errors::TransactionExpired(spec.id);
   Bytes row;
   if (const auto found = recent_.find(name); found != recent_.end()) row = found->second.row;
   if (IsCold(name)) row = InEngine({key, true})[key];
-  if (row.empty()) return std::optional<KeptOutcome>();
-  std::optional<KeptOutcome> kept = Decode<KeptOutcome>(row.view());
-  if (!kept) return Status::DataLoss("quorate: the outcome of transaction " + spec.id + " is damaged");
-  if (kept->digest != spec.digest) return errors::IdUsedOtherwise(spec.id);
-  return kept;
+  if (row.empty()) return std::optional<StoredOutcome>();
+  std::optional<StoredOutcome> stored = Decode<StoredOutcome>(row.view());
+  if (!stored) return Status::DataLoss("quorate: the outcome of transaction " + spec.id + " is damaged");
+  if (stored->digest != spec.digest) return errors::IdUsedOtherwise(spec.id);
+  return stored;
 }
 
 void Outcomes::WhetherKnown(const AttemptSpec& spec, std::function<void(bool)> done) const {
   RowName name = NameOf(spec);
   if (!IsCold(name)) return done(name.key <= bounds_.forgotten || recent_.contains(name));
   const auto absent = std::make_shared<bool>();
-  const auto look = [key = std::move(name.key), absent](const store::EngineView& view) {
+  const auto lookup = [key = std::move(name.key), absent](const store::EngineView& view) {
     const Result<std::optional<Bytes>> row = view.Get(store::Table::kDedup, key);
     *absent = row.ok() && !row->has_value();
     return row.status();
   };
-  buffer_.engine().Read(nullptr, look, [absent, done = std::move(done)](const Status&) { done(!*absent); });
+  buffer_.engine().Read(nullptr, lookup, [absent, done = std::move(done)](const Status&) { done(!*absent); });
 }
 
-void Outcomes::Add(const AttemptSpec& spec, const KeptOutcome& outcome) {
+void Outcomes::Add(const AttemptSpec& spec, const StoredOutcome& outcome) {
   RowName name = NameOf(spec);
   if (spec.made_ms == 0 || name.key <= bounds_.forgotten) return;
   if (evicted_at_ != buffer_.flushed()) Evict(kWeightMax);
@@ -163,13 +163,13 @@ void Outcomes::Shed() const {
   Evict(0);
 }
 
-void Outcomes::Evict(std::uint64_t weight_kept) const {
+void Outcomes::Evict(std::uint64_t keep_bytes) const {
   evicted_at_ = buffer_.flushed();
   std::uint64_t weight = 0;
   for (auto it = recent_.end(); it != recent_.begin();) {
     if ((--it)->second.index > evicted_at_) continue;
     weight += kRowWeight + it->second.row.size();
-    if (weight <= weight_kept) continue;
+    if (weight <= keep_bytes) continue;
     if (it->first.key > cold_) cold_ = it->first.key;
     ++cold_counts_[it->first.made_ms / kCountedMs];
     it = recent_.erase(it);
@@ -182,7 +182,7 @@ void Outcomes::Forget(std::uint64_t before_ms) {
   Rows rows = InEngine(Oldest());
   read_.reset();
   auto recent = recent_.begin();
-  for (std::size_t taken = 0; recent != recent_.end() && taken <= kWeightMax / kRowWeight; ++taken, ++recent) {
+  for (std::size_t count = 0; recent != recent_.end() && count <= kWeightMax / kRowWeight; ++count, ++recent) {
     rows.emplace(recent->first.key, recent->second.row);
   }
   OutcomeBounds bounds{bounds_.forgotten, 0, bounds_.newest_ms};

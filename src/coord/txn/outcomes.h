@@ -33,8 +33,8 @@ class Outcomes {
   bool CanFind(const AttemptSpec& spec, const Loaded& loaded);
   bool CanForget(const Loaded& loaded);
 
-  Result<std::optional<KeptOutcome>> Find(const AttemptSpec& spec) const;
-  void Add(const AttemptSpec& spec, const KeptOutcome& outcome);  // REQUIRES that there is none
+  Result<std::optional<StoredOutcome>> Find(const AttemptSpec& spec) const;
+  void Add(const AttemptSpec& spec, const StoredOutcome& outcome);  // REQUIRES that there is none
   void Forget(std::uint64_t before_ms);
   std::uint64_t oldest_ms() const { return bounds_.oldest_ms; }  // 0: there are none
   std::uint64_t bytes() const { return bytes_; }                 // of the rows
@@ -73,7 +73,7 @@ class Outcomes {
   bool Has(Span span, const Loaded& loaded);
   Rows InEngine(const Span& span) const;
   void Set(OutcomeBounds bounds);
-  void Evict(std::uint64_t weight_kept) const;
+  void Evict(std::uint64_t keep_bytes) const;
 
   Tables& tables_;
   store::WriteBuffer& buffer_;

@@ -46,8 +46,8 @@ bool Participant::CanExecute(const CommandBody& body, const Outcomes::Loaded& lo
 bool Participant::IsRepeat(const CommandBody& body) const {
   const std::optional<AttemptSpec> spec = DecodeSpecOf(body);
   if (!spec) return false;
-  const Result<std::optional<KeptOutcome>> kept = outcomes_.Find(*spec);
-  return !kept.ok() || kept->has_value() || intents_.HolderOf(spec->id) != nullptr;
+  const Result<std::optional<StoredOutcome>> stored = outcomes_.Find(*spec);
+  return !stored.ok() || stored->has_value() || intents_.HolderOf(spec->id) != nullptr;
 }
 
 bool Participant::MeetsOutcomeQuota(const CommandBody& body, std::uint64_t quota_bytes) const {

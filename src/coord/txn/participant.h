@@ -39,13 +39,13 @@ class Participant {
   bool AdmitExpiry(std::int64_t session);
   void DropReservationOf(const AttemptSpec& spec);
   // Of the command that was just refused: whom it may wait for.
-  std::optional<AttemptId> TakeObstacle() { return std::exchange(obstacle_, std::nullopt); }
+  std::optional<AttemptId> TakeBlocker() { return std::exchange(obstacle_, std::nullopt); }
 
   // ---- reads. One that is linearizable waits for those that hold its keys when it comes: they may be committed.
   std::vector<AttemptId> ObstaclesOf(const Identity& who, const Query& query) const;
   bool IsBlocking(const AttemptId& obstacle) const;
   Status LockedError(const AttemptId& intent) const;
-  Result<PartReply> Answer(const Identity& who, const PartQuery& query, store::ReadSet* reads) const;
+  Result<PartReply> AnswerQuery(const Identity& who, const PartQuery& query, store::ReadSet* reads) const;
 
   bool needed() const;  // by another space, to learn an outcome
   Intents& intents() { return intents_; }

@@ -44,22 +44,22 @@ Result<PreparePart> ReadablePart(const State& state, const Identity& who, const 
 
 // Who is going to be refused needs nothing, and so learns of no transaction.
 IntentLocks NeedsOfRead(const State& state, const Identity& who, const Query& query) {
-  if (const auto* asked = std::get_if<RangeQuery>(&query)) {
-    const RangeRequest& range = asked->range;
-    if (asked->serializable || range.revision > 0 || !state.admission.JudgeRead(who, range).ok()) return {};
+  if (const auto* request = std::get_if<RangeQuery>(&query)) {
+    const RangeRequest& range = request->range;
+    if (request->serializable || range.revision > 0 || !state.admission.JudgeRead(who, range).ok()) return {};
     return {{IntentLock::Of::kKeys, false, range.key, range.end}};
   }
-  if (const auto* asked = std::get_if<TxnQuery>(&query)) {
-    return asked->serializable || !state.admission.JudgeRead(who, asked->txn).ok() ? IntentLocks()
-                                                                                   : NeedsOf(state, asked->txn);
+  if (const auto* request = std::get_if<TxnQuery>(&query)) {
+    return request->serializable || !state.admission.JudgeRead(who, request->txn).ok() ? IntentLocks()
+                                                                                   : NeedsOf(state, request->txn);
   }
   if (const auto* lease = std::get_if<LeaseQuery>(&query)) {
     return lease->with_keys && state.access.CheckLeaseKeys(who, lease->id).ok() ? NeedsOfEnding(state, lease->id)
                                                                                 : IntentLocks();
   }
-  const auto* asked = std::get_if<PartQuery>(&query);
-  if (asked == nullptr) return {};
-  const Question question = Decode<Question>(asked->bytes).value_or(Question());
+  const auto* request = std::get_if<PartQuery>(&query);
+  if (request == nullptr) return {};
+  const Question question = Decode<Question>(request->bytes).value_or(Question());
   if (question.part.empty()) {
     const bool waits = question.since != 0 && state.access.CheckAdmin(who).ok();
     return waits ? IntentLocks{{IntentLock::Of::kKeys, false, {}, std::string(1, '\0')}} : IntentLocks();
@@ -80,11 +80,11 @@ std::vector<PreparedPartInfo> ListOldestPrepared(const Intents& intents) {
     IntentLocks& keys = all.emplace_back(PreparedPartInfo{intent->spec, intent->since_ms}).keys;
     for (const IntentLock& lock : intent->locks) {
       if (lock.of != IntentLock::Of::kKeys || keys.size() == kListedKeysMax) continue;
-      const IntentLock shown{lock.of, lock.alone, lock.key.substr(0, kListedKeyBytesMax),
+      const IntentLock truncated{lock.of, lock.alone, lock.key.substr(0, kListedKeyBytesMax),
                        lock.end.substr(0, kListedKeyBytesMax)};
       const auto same =
-          std::ranges::find_if(keys, [&](const IntentLock& one) { return one.key == shown.key && one.end == shown.end; });
-      (same == keys.end() ? keys.emplace_back(shown) : *same).alone |= lock.alone;
+          std::ranges::find_if(keys, [&](const IntentLock& one) { return one.key == truncated.key && one.end == truncated.end; });
+      (same == keys.end() ? keys.emplace_back(truncated) : *same).alone |= lock.alone;
     }
   }
   return all;
@@ -97,7 +97,7 @@ std::vector<AttemptId> Participant::ObstaclesOf(const Identity& who, const Query
   return intents_.lock_index().AtOddsWith(NeedsOfRead(state_, who, query));
 }
 
-Result<PartReply> Participant::Answer(const Identity& who, const PartQuery& query, store::ReadSet* reads) const {
+Result<PartReply> Participant::AnswerQuery(const Identity& who, const PartQuery& query, store::ReadSet* reads) const {
   const std::optional<Question> question = Decode<Question>(query.bytes);
   if (!question) return AnswerPrecheck(state_, who, query.bytes);
   if (question->part.empty()) {

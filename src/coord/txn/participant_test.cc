@@ -32,8 +32,8 @@ class ParticipantTest : public LockFixture {
   Vote Prepare(std::uint64_t number, std::vector<RequestOp> ops) {
     return Voted(PartOf(MakeSpec(number), Doing(std::move(ops))));
   }
-  Stage Settle(std::uint64_t number, Move move = {Move::Verb::kFinish, Stage::kFirst}) {
-    const CommandOutcome outcome = Do(SettleParts{Encode(std::vector<Step>{{MakeSpec(number).attempt, move}})});
+  Stage ApplyAction(std::uint64_t number, Move move = {Move::Verb::kFinish, Stage::kFirst}) {
+    const CommandOutcome outcome = Do(ApplyPartActions{Encode(std::vector<Step>{{MakeSpec(number).attempt, move}})});
     return Decode<std::vector<Settled>>(std::get<PartReply>(outcome.body).bytes)->at(0).state.stage;
   }
 };
@@ -53,8 +53,8 @@ TEST_F(ParticipantTest, HoldsWhatItReadsAndWritesThroughAStartAndACompaction) {
   };
   EXPECT_TRUE(waits("w", false));
   EXPECT_FALSE(waits("w", true) || waits("r/1", false));
-  EXPECT_EQ(Settle(1), Stage::kFirst);
-  EXPECT_EQ(Settle(1, {Move::Verb::kFinish, Stage::kAborted}), Stage::kFirst);
+  EXPECT_EQ(ApplyAction(1), Stage::kFirst);
+  EXPECT_EQ(ApplyAction(1, {Move::Verb::kFinish, Stage::kAborted}), Stage::kFirst);
   EXPECT_EQ(m_->revision(), before + 1) << "one for both keys, once";
   EXPECT_EQ(m_.Value("w") + m_.Value("x"), "newnew");
 }
@@ -81,13 +81,13 @@ TEST_F(ParticipantTest, AnswersAndWritesAsAPlainTransactionDoes) {
 }
 
 TEST_F(ParticipantTest, WhatWasResolvedOrForgottenIsNeverPrepared) {
-  EXPECT_EQ(Settle(5, {Move::Verb::kResolve}), Stage::kAborted);
+  EXPECT_EQ(ApplyAction(5, {Move::Verb::kResolve}), Stage::kAborted);
   EXPECT_FALSE(Do(PartOf(MakeSpec(5), {})).status.ok());
   Prepare(3, {PutOf("k")});
-  Settle(5, {Move::Verb::kForget});
+  ApplyAction(5, {Move::Verb::kForget});
   m_.Reopen();
   for (const std::uint64_t number : {4, 5}) EXPECT_FALSE(Do(PartOf(MakeSpec(number), {})).status.ok());
-  EXPECT_EQ(Settle(3, {Move::Verb::kForget}), Stage::kPrepared);
+  EXPECT_EQ(ApplyAction(3, {Move::Verb::kForget}), Stage::kPrepared);
   EXPECT_TRUE(Do(PartOf(MakeSpec(6), {})).status.ok());
 }
 
@@ -113,7 +113,7 @@ TEST_F(ParticipantTest, WhoWasOvertakenNeitherWaitsNorHolds) {
   m_.Put("k", "2");
   Prepare(1, {PutOf("k")});
   EXPECT_FALSE(Voted(stale).state.compares_hold);
-  Settle(1);
+  ApplyAction(1);
   EXPECT_TRUE(Do(PutOf("k")).status.ok());
 }
 
@@ -124,7 +124,7 @@ TEST_F(ParticipantTest, ALeaseThatItUsesOrWhoseKeysItHoldsEndsAfterIt) {
   for (const std::int64_t lease : {1, 2}) EXPECT_EQ(Refusal(LeaseRevokeRequest{lease}), Reason::kHeld);
   for (int second = 0; second < 12; ++second) Lead();
   EXPECT_THAT(m_->Leases(), testing::UnorderedElementsAre(1, 2));
-  Settle(1);
+  ApplyAction(1);
   EXPECT_EQ(m_.Value("written"), "new");
   Lead();
   EXPECT_EQ(m_.Value("read") + m_.Value("written"), "(none)(none)");
@@ -132,18 +132,18 @@ TEST_F(ParticipantTest, ALeaseThatItUsesOrWhoseKeysItHoldsEndsAfterIt) {
 
 TEST_F(ParticipantTest, AGuardWantsItsTokenAndTheLockStaysUntilTheEnd) {
   Do(AddGuard{"l", "g/"});
-  const Ticket holder = Take("l", 1);
+  const Ticket holder = Acquire("l", 1);
   EXPECT_THAT(Prepare(1, {PutOf("g/a")}).first.refusal, HasSubstr("guards"));
   Envelope fenced;
   fenced.fences = {{0, "", holder.token}};
   EXPECT_TRUE(Voted(PartOf(MakeSpec(2), Doing({PutOf("g/b"), PutOf("h/b")})), fenced).state.can_first);
-  Take("l", 2);
+  Acquire("l", 2);
   EXPECT_EQ(Refusal(ReleaseLock{NameOf(holder)}), Reason::kHeld);
   EXPECT_EQ(Refusal(BreakLock{"l", 0, "who", "why"}), Reason::kHeld);
   EXPECT_EQ(Refusal(LeaseRevokeRequest{1}), Reason::kHeld);
   EXPECT_EQ(Refusal(AddGuard{"other", "h/"}), Reason::kHeld);
   EXPECT_EQ(Line("l"), "1|2");
-  Settle(2);
+  ApplyAction(2);
   EXPECT_TRUE(Release(holder));
 }
 
@@ -152,7 +152,7 @@ TEST_F(ParticipantTest, WhoIsTurnedAwayKeepsItsSessionsTurnAndIsNotOvertakenForE
   Prepare(1, {PutOf("hot")});
   EXPECT_EQ(ReasonOf(m_.ApplyIn(SessionId(20), 1, PutOf("hot")).status), Reason::kHeld);
   m_.time_ns += kSecond / 10;
-  Settle(1);
+  ApplyAction(1);
   EXPECT_EQ(Refusal(PartOf(MakeSpec(2), Doing({PutOf("hot")}))), Reason::kHeld);
   EXPECT_TRUE(m_.ApplyIn(SessionId(20), 1, PutOf("hot")).status.ok());
   EXPECT_TRUE(m_->participant().idle());
@@ -202,7 +202,7 @@ TEST_F(ParticipantTest, APrecheckRefusesWhatApplyRefusesAndWaitsForNoHeldKey) {
     const PartQuery query = PrecheckOf(request, ranges);
     EXPECT_FALSE(Decode<Question>(query.bytes).has_value());
     EXPECT_THAT(m_->participant().ObstaclesOf(who, query), testing::IsEmpty());
-    return ReasonOf(m_->participant().Answer(who, query, nullptr).status());
+    return ReasonOf(m_->participant().AnswerQuery(who, query, nullptr).status());
   };
   EXPECT_EQ(precheck("ann", Doing({PutOf("a")}), {}), Reason::kNone);
   EXPECT_EQ(precheck("", {}, {}), Reason::kUserNameEmpty);
@@ -217,7 +217,7 @@ TEST_F(ParticipantTest, ARepeatGetsItsFirstAnswerFromTheDiskWhateverAlarmsSay) {
   AttemptSpec again = MakeSpec(1);
   again.attempt.node = ReplicaId(2);
   EXPECT_EQ(Refusal(PartOf(again, {})), Reason::kHeld) << "its id";
-  Settle(1);
+  ApplyAction(1);
   m_.Reopen();
   Do(AlarmRequest{true, {ReplicaId(1), AlarmType::kNoSpace}});
   EXPECT_EQ(Refusal(PartOf(MakeSpec(2), request)), Reason::kNoSpace);
@@ -290,8 +290,8 @@ TEST_F(ParticipantTest, ASnapshotsQuestionWaitsForThoseThatWrite) {
 
 TEST_F(ParticipantTest, ItsRowsAndStepsNeverChange) {
   Prepare(3, {PutOf("k")});
-  Settle(3);
-  Settle(3, {Move::Verb::kForget});
+  ApplyAction(3);
+  ApplyAction(3, {Move::Verb::kForget});
   Prepare(4, {RangeRequest{"k", ""}, DeleteRangeRequest{"a", "b"}});
   Do(SetGate{7, 1});
   const auto hex = [](std::string_view bytes) {

@@ -52,7 +52,7 @@ std::vector<store::KeyValue> PendingWrites::Overlay(std::string_view key, std::s
   auto old = stored.begin();
   for (auto put = puts_.lower_bound(key); put != puts_.end() && Covers(key, end, put->first); ++put) {
     const Change& change = changes_[put->second.change];
-    if (!budget->Take(change.key.size() + (keys_only ? 0 : change.value_or_end.size()))) break;
+    if (!budget->TryConsume(change.key.size() + (keys_only ? 0 : change.value_or_end.size()))) break;
     if (put->second.deleted) continue;
     while (old != stored.end() && old->key.view() < change.key) kvs.push_back(std::move(*old++));
     store::KeyValue kv{

@@ -21,7 +21,7 @@ class DryRunner {
   DryRunner(const State& state, store::ReadSet* reads)
       : state_(state), keys_(state.timeline->keyspace(store::Model::kEtcd)), reads_(reads) {}
 
-  DryRunResult Take(const TxnRequest& request, bool succeeded) && {
+  DryRunResult RunBranch(const TxnRequest& request, bool succeeded) && {
     const std::vector<ResponseOp> responses = Run(request, succeeded);
     if (budget_.exceeded) return {errors::PartReadsTooMuch()};
     if (!result_.refusal.ok()) return {result_.refusal};
@@ -32,7 +32,7 @@ class DryRunner {
  private:
   std::vector<ResponseOp> Run(const TxnRequest& request, bool succeeded) {
     for (const Compare& compare : request.compares) {
-      if (std::optional<Fence> shown = state_.fencing.ShownBy(compare)) result_.shown.push_back(*std::move(shown));
+      if (std::optional<Fence> fence = state_.fencing.FenceOf(compare)) result_.fences.push_back(*std::move(fence));
     }
     std::vector<ResponseOp> responses;
     for (const RequestOp& op : succeeded ? request.success : request.failure) {
@@ -99,7 +99,7 @@ class DryRunner {
   PendingWrites pending_{result_.branch.changes};
 };
 
-BranchAnswer AnswerOf(const DryRunResult& dry_run) {
+BranchResult MakeBranchResult(const DryRunResult& dry_run) {
   return {static_cast<std::uint32_t>(dry_run.refusal.code()), dry_run.refusal.message(),
           dry_run.branch.responses};
 }
@@ -119,14 +119,14 @@ bool ComparesOfPartHold(const State& state, const PreparePart& part, store::Read
 }
 
 DryRunResult DryRun(const State& state, const TxnRequest& request, bool succeeded, store::ReadSet* reads) {
-  return DryRunner(state, reads).Take(request, succeeded);
+  return DryRunner(state, reads).RunBranch(request, succeeded);
 }
 
 Vote VoteOf(bool compares_hold, const DryRunResult& first, const DryRunResult& second, Revision revision) {
   return {.state = {Stage::kPrepared, compares_hold, compares_hold && first.refusal.ok(), second.refusal.ok()},
           .revision = revision,
-          .first = AnswerOf(first),
-          .second = AnswerOf(second)};
+          .first = MakeBranchResult(first),
+          .second = MakeBranchResult(second)};
 }
 
 }  // namespace quorate::coord::across

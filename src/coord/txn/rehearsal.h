@@ -15,7 +15,7 @@ namespace quorate::coord::across {
 struct DryRunResult {
   Status refusal = {};
   Branch branch = {};
-  std::vector<Fence> shown = {};  // by its compares
+  std::vector<Fence> fences = {};  // by its compares
 };
 
 Status CheckPart(const State& state, const PreparePart& part);  // the others REQUIRE it

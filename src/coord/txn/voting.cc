@@ -13,7 +13,7 @@ namespace quorate::coord {
 namespace across {
 namespace {
 
-constexpr std::size_t kKeptResponsesMax = 64 << 10;
+constexpr std::size_t kStoredResponseBytesMax = 64 << 10;
 constexpr std::size_t kIdBytesMax = 64;
 
 bool AreSound(const AttemptSpec& spec) {
@@ -25,7 +25,7 @@ bool AreSound(const AttemptSpec& spec) {
 DryRunResult DryRunWithFencing(const TxnRequest& request, bool succeeded, const Execution& run) {
   DryRunResult dry_run = DryRun(run.state, request, succeeded, nullptr);
   if (!dry_run.refusal.ok() || !run.state.fencing.Concerns(run.envelope)) return dry_run;
-  Writes writes{{}, dry_run.shown};
+  Writes writes{{}, dry_run.fences};
   for (const Change& change : dry_run.branch.changes) {
     writes.ranges.emplace_back(change.key, change.erases ? change.value_or_end : std::string_view());
   }
@@ -35,25 +35,25 @@ DryRunResult DryRunWithFencing(const TxnRequest& request, bool succeeded, const 
   return dry_run;
 }
 
-Branch ToKeep(DryRunResult dry_run, const AttemptSpec& spec) {
-  if (spec.made_ms == 0 || dry_run.branch.responses.size() > kKeptResponsesMax)
+Branch BranchToStore(DryRunResult dry_run, const AttemptSpec& spec) {
+  if (spec.made_ms == 0 || dry_run.branch.responses.size() > kStoredResponseBytesMax)
     return {std::move(dry_run.branch.changes)};
   return std::move(dry_run.branch);
 }
 
-Vote VoteOfEnded(const KeptOutcome& kept, bool repeated) {
-  Vote vote{.state = {kept.succeeded ? Stage::kFirst : Stage::kSecond, kept.compares_hold},
+Vote VoteOfEnded(const StoredOutcome& stored, bool repeated) {
+  Vote vote{.state = {stored.succeeded ? Stage::kFirst : Stage::kSecond, stored.compares_hold},
             .repeated = repeated,
-            .revision = kept.revision};
-  (kept.succeeded ? vote.first : vote.second).responses = kept.responses;
+            .revision = stored.revision};
+  (stored.succeeded ? vote.first : vote.second).responses = stored.responses;
   return vote;
 }
 
 Result<Vote> RunAlone(const AttemptSpec& spec, const TxnRequest& request, bool compares_hold, const Execution& run) {
   DryRunResult dry_run = DryRunWithFencing(request, compares_hold, run);
   RETURN_IF_ERROR(dry_run.refusal);
-  KeptOutcome outcome{spec.digest, compares_hold, compares_hold, 0, dry_run.branch.responses};
-  outcome.revision = CommitBranch(spec, ToKeep(std::move(dry_run), spec), compares_hold, compares_hold, run);
+  StoredOutcome outcome{spec.digest, compares_hold, compares_hold, 0, dry_run.branch.responses};
+  outcome.revision = CommitBranch(spec, BranchToStore(std::move(dry_run), spec), compares_hold, compares_hold, run);
   return VoteOfEnded(outcome, false);
 }
 
@@ -88,8 +88,8 @@ Result<Vote> VoteAnew(AttemptSpec spec, const PreparePart& part, const Execution
                 .index = run.index,
                 .since_ms = run.envelope.wall_time_ns / 1'000'000,
                 .locks = std::move(needs),
-                .first = ToKeep(std::move(first), spec),
-                .second = ToKeep(std::move(second), spec)};
+                .first = BranchToStore(std::move(first), spec),
+                .second = BranchToStore(std::move(second), spec)};
   intent.spec = std::move(spec);
   participant.intents().Put(std::move(intent));
   return vote;
@@ -100,11 +100,11 @@ Result<Vote> CastVote(const PreparePart& part, const Execution& run) {
   if (!spec || !AreSound(*spec) || run.envelope.force) return errors::NoPartMessage();
   Participant& participant = *run.state.participant;
   const Intents& intents = participant.intents();
-  const Result<std::optional<KeptOutcome>> kept = participant.outcomes().Find(*spec);
-  if (!kept.ok() || kept->has_value()) {
+  const Result<std::optional<StoredOutcome>> stored = participant.outcomes().Find(*spec);
+  if (!stored.ok() || stored->has_value()) {
     participant.DropReservationOf(*spec);
-    RETURN_IF_ERROR(kept.status());
-    return VoteOfEnded(**kept, true);
+    RETURN_IF_ERROR(stored.status());
+    return VoteOfEnded(**stored, true);
   }
   if (spec->mode == CommitMode::kRecord) {
     if (const Intent* before = intents.HolderOf(spec->id)) {

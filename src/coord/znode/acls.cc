@@ -9,7 +9,7 @@ namespace quorate::coord {
 namespace {
 
 // Takes `before` and a number up to `most` from the front of `text`.
-std::optional<std::uint32_t> TakeNumber(std::string_view before, std::uint32_t most, std::string_view* text) {
+std::optional<std::uint32_t> ConsumeNumber(std::string_view before, std::uint32_t most, std::string_view* text) {
   if (!text->starts_with(before)) return std::nullopt;
   std::uint32_t number = 0;
   const auto [end, error] = std::from_chars(text->data() + before.size(), text->data() + text->size(), number);
@@ -28,11 +28,11 @@ std::uint32_t PermissionsAt(const Map& permissions, const typename Map::key_type
 std::optional<Subnet> Subnet::Parse(std::string_view text) {
   std::uint32_t address = 0;
   for (const std::string_view before : {"", ".", ".", "."}) {
-    const std::optional<std::uint32_t> byte = TakeNumber(before, 255, &text);
+    const std::optional<std::uint32_t> byte = ConsumeNumber(before, 255, &text);
     if (!byte) return std::nullopt;
     address = address << 8 | *byte;
   }
-  const std::optional<std::uint32_t> bits = text.empty() ? 32 : TakeNumber("/", 32, &text);
+  const std::optional<std::uint32_t> bits = text.empty() ? 32 : ConsumeNumber("/", 32, &text);
   if (!bits || !text.empty()) return std::nullopt;
   return Subnet{address, static_cast<std::uint32_t>(~std::uint64_t{0} << (32 - *bits))};
 }
@@ -53,14 +53,14 @@ IndexedAcl::IndexedAcl(Acl entries) : entries_(std::move(entries)) {
 std::uint32_t IndexedAcl::PermissionsOf(const ZnodeCaller& caller) const {
   if (entries_.empty() || caller.super) return AclEntry::kAll;
   std::uint32_t permissions = of_anyone_;
-  for (const AclId& shown : caller.ids) permissions |= PermissionsOf(shown);
+  for (const AclId& caller_id : caller.ids) permissions |= PermissionsOf(caller_id);
   return permissions;
 }
 
-std::uint32_t IndexedAcl::PermissionsOf(const AclId& shown) const {
-  if (shown.scheme == "sasl" && shown.id == "super") return of_all_sasl_users_;
-  if (shown.scheme != "ip") return PermissionsAt(by_id_, {shown.scheme, shown.id});
-  const std::optional<Subnet> host = by_subnet_.empty() ? std::nullopt : Subnet::Parse(shown.id);
+std::uint32_t IndexedAcl::PermissionsOf(const AclId& caller_id) const {
+  if (caller_id.scheme == "sasl" && caller_id.id == "super") return of_all_sasl_users_;
+  if (caller_id.scheme != "ip") return PermissionsAt(by_id_, {caller_id.scheme, caller_id.id});
+  const std::optional<Subnet> host = by_subnet_.empty() ? std::nullopt : Subnet::Parse(caller_id.id);
   if (!host) return 0;
   std::uint32_t permissions = 0;
   for (const auto& [mask, by_address] : by_subnet_) permissions |= PermissionsAt(by_address, host->address & mask);

@@ -40,7 +40,7 @@ class IndexedAcl {
   }
 
  private:
-  std::uint32_t PermissionsOf(const AclId& shown) const;
+  std::uint32_t PermissionsOf(const AclId& caller_id) const;
 
   const Acl entries_;
   std::uint32_t of_anyone_ = 0;

@@ -13,7 +13,7 @@ namespace quorate::coord {
 std::uint64_t DigestOf(const ImportedZnode& node);
 
 // Such a step is answered with the tree's digest in place of its size.
-inline bool AsksForDigest(const ImportZnodes& step) {
+inline bool IsDigestRequest(const ImportZnodes& step) {
   return !step.begins && step.erase.empty() && step.put.empty() && step.ends_at == 0;
 }
 

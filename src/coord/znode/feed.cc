@@ -24,7 +24,7 @@ std::optional<std::uint64_t> ZnodeFeed::TimeoutMs(SessionId session) const {
   return state_->sessions.record(static_cast<std::int64_t>(session.value)).ttl_ms;
 }
 
-void ZnodeFeed::TellListener(const Envelope& envelope, const CommandOutcome& outcome) {
+void ZnodeFeed::NotifyListener(const Envelope& envelope, const CommandOutcome& outcome) {
   if (QUORATE_BUG(zk_event_behind_answer)) listener_->OnExecuted(envelope.session, envelope.sequence, outcome);
   for (const ZnodeEvent& event : std::exchange(events_, {})) listener_->OnEvent(event);
   if (envelope.session) listener_->OnExecuted(envelope.session, envelope.sequence, outcome);

@@ -60,13 +60,13 @@ class ZnodeFeed {
     if (listener_ != nullptr) detached_.push_back(session);
   }
   void ForgetEvents() { events_.clear(); }
-  void Tell(const Envelope& envelope, const CommandOutcome& outcome) {
-    if (listener_ != nullptr) TellListener(envelope, outcome);
+  void Publish(const Envelope& envelope, const CommandOutcome& outcome) {
+    if (listener_ != nullptr) NotifyListener(envelope, outcome);
   }
   void Rebase(const State& state);
 
  private:
-  void TellListener(const Envelope& envelope, const CommandOutcome& outcome);
+  void NotifyListener(const Envelope& envelope, const CommandOutcome& outcome);
 
   const State* state_;
   ZnodeListener* listener_ = nullptr;

@@ -112,7 +112,7 @@ std::uint64_t AddsBytes(const ImportZnodes& step) {
 Result<ZnodesChanged> Execute(const ImportZnodes& step, const Execution& run) {
   ZnodeTree& tree = run.state.znodes;
   RETURN_IF_ERROR(CheckStep(step, tree));
-  if (AsksForDigest(step)) return ZnodesChanged{DigestOfTree(tree)};
+  if (IsDigestRequest(step)) return ZnodesChanged{DigestOfTree(tree)};
   tree.CreateBuiltInZnodes();  // stays if the step is refused: every released build makes that of such an entry
   if (step.begins) EraseSubtree("/", &tree);
   for (const std::string& path : step.erase) EraseSubtree(path, &tree);

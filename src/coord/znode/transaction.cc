@@ -162,7 +162,7 @@ ZnodeCode ZnodeTransaction::SetAcl(const WriteZnodes& write, const ZnodeOp& op, 
 ZnodeCode ZnodeTransaction::Check(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result) {
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
   const std::string_view name = LastPartOf(op.path);
-  if (name.starts_with(kFenceZnodePrefix)) return ShowToken(name.substr(kFenceZnodePrefix.size()));
+  if (name.starts_with(kFenceZnodePrefix)) return PresentToken(name.substr(kFenceZnodePrefix.size()));
   Znode node;
   if (const ZnodeCode code = Open(write, op.path, AclEntry::kRead, &node); code != ZnodeCode::kOk) return code;
   result->stat = tree_.StatOf(op.path, node);
@@ -177,13 +177,13 @@ ZnodeCode ZnodeTransaction::CheckAbsent(const WriteZnodes& write, const ZnodeOp&
   return node && Expects(op, node->version) ? ZnodeCode::kNodeExists : ZnodeCode::kOk;
 }
 
-ZnodeCode ZnodeTransaction::ShowToken(std::string_view digits) {
+ZnodeCode ZnodeTransaction::PresentToken(std::string_view digits) {
   Revision token = 0;
   std::from_chars(digits.data(), digits.data() + digits.size(), token);
   if (std::to_string(token) != digits) return ZnodeCode::kBadArguments;
   const Ticket* holder = run_.state.locks.FindHolder(token);
   if (holder == nullptr) return ZnodeCode::kBadVersion;
-  writer_.Show(*holder);
+  writer_.AddHolder(*holder);
   return ZnodeCode::kOk;
 }
 
@@ -216,7 +216,7 @@ void ZnodeTransaction::Note(ZnodeEvent::Type type, std::string_view path, const 
 void ZnodeTransaction::Commit() {
   quotas_.Commit();
   tree_.Commit();
-  if (changed_) run_.watches.OnApplied(run_.state.timeline->TakeRevision(), {});
+  if (changed_) run_.watches.OnApplied(run_.state.timeline->AllocateRevision(), {});
 }
 
 void ZnodeTransaction::Rollback() {

@@ -36,7 +36,7 @@ class ZnodeTransaction {
   ZnodeCode SetAcl(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result);
   ZnodeCode Check(const WriteZnodes& write, const ZnodeOp& op, ZnodeResult* result);
   ZnodeCode CheckAbsent(const WriteZnodes& write, const ZnodeOp& op);
-  ZnodeCode ShowToken(std::string_view digits);
+  ZnodeCode PresentToken(std::string_view digits);
 
   // The znode, if the caller has that permission on it.
   ZnodeCode Open(const WriteZnodes& write, std::string_view path, std::uint32_t permission, Znode* node);

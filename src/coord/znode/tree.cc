@@ -8,12 +8,12 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::size_t kJournalKept = 256;  // places, for the next command
+constexpr std::size_t kUndoLogCapacityMax = 256;  // places, for the next command
 
 template <class Journal>
 void ClearJournal(Journal* journal) {
   journal->clear();
-  if (journal->capacity() > kJournalKept) journal->shrink_to_fit();
+  if (journal->capacity() > kUndoLogCapacityMax) journal->shrink_to_fit();
 }
 
 template <class Set>

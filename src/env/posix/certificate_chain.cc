@@ -45,12 +45,12 @@ class Search {
 
   CertificateRefusal Run() {
     X509* const own = X509_STORE_CTX_get0_cert(handshake_);
-    CertificateRefusal refusal = JudgeOne(own, QuotedSubject(own));
+    CertificateRefusal refusal = VerifyCertificate(own, QuotedSubject(own));
     if (refusal.refused()) return refusal;
     chain_ = {own};
     const Candidates trusted = Trusted(X509_get_subject_name(own));
     for (X509* same : *trusted) {
-      if (X509_cmp(same, own) == 0) return JudgeUsage();
+      if (X509_cmp(same, own) == 0) return VerifyExtendedKeyUsage();
     }
     return Extend();
   }
@@ -76,11 +76,11 @@ class Search {
     CertificateRefusal refusal = UnknownIssuer(chain_.back());
     const Candidates trusted = Trusted(issuer);
     for (X509* candidate : *trusted) {
-      if (Try(candidate, &Search::JudgeWhole, &refusal)) return {};
+      if (Try(candidate, &Search::VerifyCompleteChain, &refusal)) return {};
     }
-    const STACK_OF(X509)* const shown = X509_STORE_CTX_get0_untrusted(handshake_);
-    for (int i = 0; i < sk_X509_num(shown); ++i) {
-      X509* const candidate = sk_X509_value(shown, i);
+    const STACK_OF(X509)* const presented = X509_STORE_CTX_get0_untrusted(handshake_);
+    for (int i = 0; i < sk_X509_num(presented); ++i) {
+      X509* const candidate = sk_X509_value(presented, i);
       if (X509_NAME_cmp(X509_get_subject_name(candidate), issuer) == 0 && Try(candidate, &Search::Extend, &refusal)) {
         return {};
       }
@@ -102,19 +102,19 @@ class Search {
 
   // Of a chain that ends with a trusted CA. From there down: a stranger's key is used only after a trusted one has
   // vouched for it.
-  CertificateRefusal JudgeWhole() {
+  CertificateRefusal VerifyCompleteChain() {
     for (std::size_t i = chain_.size() - 1; i > 0; --i) {
       if (X509_verify(chain_[i - 1], X509_get0_pubkey(chain_[i])) != 1) {
         return OtherKey(chain_[i - 1], i + 1 == chain_.size());
       }
-      CertificateRefusal refusal = JudgeIssuer(i);
+      CertificateRefusal refusal = VerifyIssuer(i);
       if (refusal.refused()) return refusal;
     }
-    return JudgeUsage();
+    return VerifyExtendedKeyUsage();
   }
 
   // What holds for each certificate of a chain; `name` is what to call it.
-  CertificateRefusal JudgeOne(X509* certificate, const std::string& name) const {
+  CertificateRefusal VerifyCertificate(X509* certificate, const std::string& name) const {
     const std::uint32_t flags = X509_get_extension_flags(certificate);
     if ((flags & EXFLAG_INVALID) != 0) return {X509_V_ERR_UNSPECIFIED, name + " has damaged extensions: issue it anew"};
     if ((flags & EXFLAG_CRITICAL) != 0) {
@@ -139,11 +139,11 @@ class Search {
   }
 
   // Whether the chain's certificate `at` may have signed the one before it, whose signature is his.
-  CertificateRefusal JudgeIssuer(std::size_t at) const {
+  CertificateRefusal VerifyIssuer(std::size_t at) const {
     X509* const issuer = chain_[at];
     const std::string name = "the CA " + QuotedSubject(issuer);
     const std::string signed_one = " signed " + QuotedSubject(chain_[at - 1]);
-    CertificateRefusal refusal = JudgeOne(issuer, name + ", which" + signed_one + ",");
+    CertificateRefusal refusal = VerifyCertificate(issuer, name + ", which" + signed_one + ",");
     if (refusal.refused()) return refusal;
     if (!IsCa(issuer, at + 1 == chain_.size())) {
       return {X509_V_ERR_INVALID_CA,
@@ -163,7 +163,7 @@ class Search {
                                              " in a way that can be forged (SHA-1, MD5 or a key below 1024 bits): "
                                              "issue it anew, with SHA-256"};
     }
-    return JudgeNames(issuer, name, below);
+    return VerifyNameConstraints(issuer, name, below);
   }
 
   // Old ones that say so in another way, or have no extensions at all, count when they are trusted.
@@ -180,7 +180,7 @@ class Search {
            EVP_PKEY_get_security_bits(X509_get0_pubkey(issuer)) >= kSecurityBitsMin;
   }
 
-  static CertificateRefusal JudgeNames(const X509* issuer, const std::string& name, std::span<X509* const> all_below) {
+  static CertificateRefusal VerifyNameConstraints(const X509* issuer, const std::string& name, std::span<X509* const> all_below) {
     const std::unique_ptr<NAME_CONSTRAINTS, ConstraintsDeleter> allowed(
         static_cast<NAME_CONSTRAINTS*>(X509_get_ext_d2i(issuer, NID_name_constraints, nullptr, nullptr)));
     if (allowed == nullptr) return {};
@@ -195,7 +195,7 @@ class Search {
   }
 
   // Each certificate that lists what it is for must list this.
-  CertificateRefusal JudgeUsage() const {
+  CertificateRefusal VerifyExtendedKeyUsage() const {
     const bool client = user_ == CertificateUser::kClient;
     const std::uint32_t wanted = XKU_ANYEKU | (client ? XKU_SSL_CLIENT : XKU_SSL_SERVER | XKU_SGC);
     for (X509* certificate : chain_) {
@@ -235,7 +235,7 @@ class Search {
 
 }  // namespace
 
-CertificateRefusal JudgeChain(X509_STORE_CTX* handshake, CertificateUser user, const ChainRules& rules) {
+CertificateRefusal VerifyChain(X509_STORE_CTX* handshake, CertificateUser user, const ChainRules& rules) {
   ERR_set_mark();
   CertificateRefusal refusal = Search(handshake, user, rules).Run();
   ERR_pop_to_mark();  // of signatures that were tried with the wrong key

@@ -33,7 +33,7 @@ struct ChainRules {
 };
 
 // `handshake` has the certificate, what came with it, and the store of whom this end trusts.
-CertificateRefusal JudgeChain(X509_STORE_CTX* handshake, CertificateUser user, const ChainRules& rules);
+CertificateRefusal VerifyChain(X509_STORE_CTX* handshake, CertificateUser user, const ChainRules& rules);
 
 // OpenSSL neither signs with a key on an elliptic curve nor believes it when keyUsage lacks digitalSignature; Go does
 // not look. To be called before OpenSSL looks for the first time; the certificate's own bytes stay as they are.

@@ -40,16 +40,16 @@ std::string LastOf(const X509_NAME* name, int kind) {
 }
 
 // As it can stand in one line of a log, whoever wrote it.
-std::string Shown(std::string text) {
-  constexpr std::size_t kShown = 200;
-  if (text.size() > kShown) text = text.substr(0, kShown) + "...";
+std::string SanitizeForLog(std::string text) {
+  constexpr std::size_t kLengthMax = 200;
+  if (text.size() > kLengthMax) text = text.substr(0, kLengthMax) + "...";
   std::replace_if(
       text.begin(), text.end(), [](unsigned char c) { return c < ' ' || c == 0x7f || c == '"'; }, '?');
   return text;
 }
 
 std::string Quoted(const std::string& text) {
-  return "\"" + Shown(text) + "\"";
+  return "\"" + SanitizeForLog(text) + "\"";
 }
 
 std::string QuotedName(const X509_NAME* name) {
@@ -154,7 +154,7 @@ std::string HostsOf(const X509* certificate) {
       text += "IP:" + (address ? address->to_string() : "?");
     }
   }
-  return Shown(text);
+  return SanitizeForLog(text);
 }
 
 }  // namespace quorate::env

@@ -100,7 +100,7 @@ int Verify(X509_STORE_CTX* shown, void* kept) {
   const auto& rules = *static_cast<const CertificateRules*>(kept);
   const bool accepts = SSL_is_server(ssl) == 1;
   CertificateRefusal refusal =
-      JudgeChain(shown, accepts ? CertificateUser::kClient : CertificateUser::kServer, rules.chain);
+      VerifyChain(shown, accepts ? CertificateUser::kClient : CertificateUser::kServer, rules.chain);
   if (!refusal.refused()) refusal = JudgeNames(rules, accepts ? "" : HandshakeOf(ssl).host, own);
   if (!refusal.refused()) return 1;
   X509_STORE_CTX_set_error(shown, refusal.code);

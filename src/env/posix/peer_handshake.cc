@@ -129,7 +129,7 @@ std::optional<PeerRejection> CheckPeerHello(const PeerHello& mine, const PeerHel
   if (theirs.protocol != mine.protocol) return PeerRejection::kOtherProtocol;
   if (seen->directory != 0 && theirs.directory != seen->directory) return PeerRejection::kOtherDirectory;
   if (!theirs.incarnation) return PeerRejection::kStaleIncarnation;
-  switch (Judge(seen->lives, {theirs.incarnation, theirs.found, theirs.start, theirs.starts})) {
+  switch (CheckIncarnation(seen->lives, {theirs.incarnation, theirs.found, theirs.start, theirs.starts})) {
     case PeerVerdict::kWelcome:
       return std::nullopt;
     case PeerVerdict::kOver:

@@ -430,7 +430,7 @@ void TcpTransport::Impl::OnFrame(PeerConnection& connection, PeerFrame frame) {
     ++session.peer->frames;
     listener_->OnFrame(session.peer->id, session.link, std::move(frame.payload));
   } else if (is(Stage::kUp, PeerFrameKind::kPosition)) {
-    memory_.Told(session.peer->id, Reader(frame.payload.view()).GetVarint());
+    memory_.OnPosition(session.peer->id, Reader(frame.payload.view()).GetVarint());
   } else if (is(Stage::kUp, PeerFrameKind::kLives)) {
     Reader r(frame.payload.view());
     if (std::optional<KnownPeers> known = GetKnownPeers(&r)) {

@@ -50,7 +50,7 @@ bool IsClean(const std::string& path) {
   return (path.find("//") == path.npos && path.find("/.") == path.npos) || etcd::CleanPath(path) == path;
 }
 
-net::HttpResponse AnswerWithoutRoute(const net::HttpRequest& request) {
+net::HttpResponse ResponseWithoutRoute(const net::HttpRequest& request) {
   const std::optional<std::string> path = PathOf(request.target);
   if (!path) return {400, ""};
   if (*path == "/") return {.body = "Consul Agent"};
@@ -90,9 +90,9 @@ Api::Api(Options options, ApiContext context)
 void Api::Tick() {
   if (group_.view().leader) {
     leader_seen_ns_ = group_.clock.MonotonicNs();
-    told_cut_off_ = false;
+    isolation_notified_ = false;
     roster_.Reconcile();
-  } else if (cut_off() && !std::exchange(told_cut_off_, true)) {
+  } else if (cut_off() && !std::exchange(isolation_notified_, true)) {
     waits_.WakeAll();
   }
   group_.After(roster_.enrolled() ? kTickNs : kFirstTicksNs, [this] { Tick(); });
@@ -107,7 +107,7 @@ bool Api::cut_off() const {
 }
 
 // This member's own state is the cache. The first to ask for something has it confirmed.
-bool Api::WasAsked(std::string_view path) {
+bool Api::TestAndSetCached(std::string_view path) {
   if (cached_.size() == kCachedPathsMax) cached_.clear();
   return !cached_.insert(std::hash<std::string_view>()(path)).second;
 }
@@ -121,18 +121,18 @@ std::unique_ptr<net::HttpHandler> Api::OpenHttp(net::HttpRequest& request, net::
       *routes, [&](const Route& one) { return one.method.empty() || one.method == request.method; });
   if (route == routes->end()) return nullptr;
   auto call = std::make_shared<Call>(*this, *route, exchange);
-  Request& asked = call->request;
-  asked.name = path->substr(route->path.size());
-  if (request.method != "GET") asked.body = std::move(request.body);
+  Request& parsed = call->request;
+  parsed.name = path->substr(route->path.size());
+  if (request.method != "GET") parsed.body = std::move(request.body);
   const std::string_view query = QueryOf(request.target);
-  const Status read = asked.Read(query.substr(query.empty() ? 0 : 1), request.headers);
-  asked.cached = asked.cached && route->Is(Route::kDiscovery);
-  call->Start(read, asked.cached && WasAsked(*path));
+  const Status read = parsed.Read(query.substr(query.empty() ? 0 : 1), request.headers);
+  parsed.cached = parsed.cached && route->Is(Route::kDiscovery);
+  call->Start(read, parsed.cached && TestAndSetCached(*path));
   return std::make_unique<CallHandler>(std::move(call));
 }
 
 void Api::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
-  done(AnswerWithoutRoute(request));
+  done(ResponseWithoutRoute(request));
 }
 
 }  // namespace quorate::frontend::consul

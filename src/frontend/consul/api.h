@@ -49,7 +49,7 @@ class Api final : public net::HttpService {
 
  private:
   void Tick();
-  bool WasAsked(std::string_view path);
+  bool TestAndSetCached(std::string_view path);
 
   const Options options_;
   Group group_;
@@ -61,7 +61,7 @@ class Api final : public net::HttpService {
   env::Pacer small_pacer_{group_.executor, group_.clock}, large_pacer_{group_.executor, group_.clock};
   Counts counts_;
   std::uint64_t leader_seen_ns_;
-  bool told_cut_off_ = false;
+  bool isolation_notified_ = false;
   std::set<std::size_t> cached_;  // hashes of paths
 };
 

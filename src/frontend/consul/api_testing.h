@@ -16,8 +16,8 @@ namespace quorate::frontend::consul {
 
 struct TestExchange final : net::HttpExchange {
   void Respond(net::HttpResponse response) override {
-    EXPECT_FALSE(answer) << "answered twice";
-    answer = std::move(response);
+    EXPECT_FALSE(result) << "answered twice";
+    result = std::move(response);
   }
   void Begin(const net::HttpResponse&) override {}
   void Write(std::string) override {}
@@ -31,7 +31,7 @@ struct TestExchange final : net::HttpExchange {
   bool has_capacity = true;
   std::size_t reserved = 0;
   std::function<void()> on_capacity;
-  std::optional<net::HttpResponse> answer;
+  std::optional<net::HttpResponse> result;
   std::unique_ptr<net::HttpHandler> handler;
 };
 
@@ -57,7 +57,7 @@ class TestApi {
     exchange->handler = api.OpenHttp(request, *exchange);
   }
   // Runs the event loop and the background tasks until both are idle.
-  void Settle() {
+  void RunUntilIdle() {
     for (member.executor.RunDue(); !background.empty(); member.executor.RunDue()) RunBackgroundTask();
   }
   void RunBackgroundTask() {
@@ -66,11 +66,11 @@ class TestApi {
     task();
   }
   // Returns status 0 if the request got no answer.
-  net::HttpResponse Ask(const std::string& line, std::string body = {}, const std::string& token = kMaster) {
+  net::HttpResponse RoundTrip(const std::string& line, std::string body = {}, const std::string& token = kMaster) {
     TestExchange exchange;
     Open(&exchange, line, std::move(body), token);
-    Settle();
-    return std::move(exchange.answer).value_or(net::HttpResponse{0});
+    RunUntilIdle();
+    return std::move(exchange.result).value_or(net::HttpResponse{0});
   }
 
   struct SteppingClock final : env::Clock {

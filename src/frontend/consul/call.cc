@@ -15,7 +15,7 @@ constexpr std::size_t kLoopBudget = 2 << 20;  // a few milliseconds of rendering
 // Members that do not know kLinkedTagsLevel need up to 32 times as much memory to apply it.
 constexpr std::uint64_t kCopiedTagBytesPerCommandMax = 4 << 20;
 
-Status AnswerTooLarge() {
+Status ResponseTooLarge() {
   return Error("quorate: the answer has more than 256 MiB: ask with ?limit= or ?filter=");
 }
 
@@ -168,7 +168,7 @@ void Call::OnWoken() {
 
 // ---- writing
 
-bool Call::ReserveAnswer(std::uint64_t bytes) {
+bool Call::ReserveResponse(std::uint64_t bytes) {
   if (bytes <= net::kLargeAnswerBytes) return true;
   if (!HasCapacity()) {
     exchange_.WhenRoom(net::AnswerSize::kLarge, [again = Later(&Call::Run)] { again({}); });
@@ -213,7 +213,7 @@ Status Call::Write(const Operations& operations, Then then) {
 
 // ---- answering
 
-Call::Then Call::SayId(std::string id) {
+Call::Then Call::RespondWithId(std::string id) {
   return [id = std::move(id)](Call& call, const Outcome&) { return call.Json(Output().Object().Text("ID", id)); };
 }
 
@@ -242,7 +242,7 @@ Status Call::Json(std::string json, int status) {
 
 Status Call::Json(Output& out, int status) {
   if (request.Has("pretty")) out.Indent();
-  return out.full() ? AnswerTooLarge() : Send(status, kJsonType, out.Take());
+  return out.full() ? ResponseTooLarge() : Send(status, kJsonType, out.Take());
 }
 
 Status Call::RenderJson(Renderer render, RenderQueue queue, Rendered then) {
@@ -277,7 +277,7 @@ Status Call::Render(Renderer render, RenderQueue queue, Rendered then) {
                            const auto call = weak.lock();
                            if (call == nullptr) return;
                            call->capacity_checked_ = true;
-                           call->Finish(!status.ok() ? status : out.full() ? AnswerTooLarge() : then(*call, out));
+                           call->Finish(!status.ok() ? status : out.full() ? ResponseTooLarge() : then(*call, out));
                            call->capacity_checked_ = false;
                          });
   return {};

@@ -49,12 +49,12 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
 
   // Reserves space among the port's unsent answers for the outcome of a write, which cannot be dropped and built again.
   // Returns false if there is none: the handler returns, and runs again when there is.
-  bool ReserveAnswer(std::uint64_t bytes);
+  bool ReserveResponse(std::uint64_t bytes);
   Status Propose(const Operations& operations, Then then);
   Status Write(const Operations& operations, Then then);  // a failure is the answer
-  static Status SayTrue(Call& call, const Outcome&) { return call.Json("true"); }
-  static Status SayNothing(Call& call, const Outcome&) { return call.Send(200); }
-  static Then SayId(std::string id);
+  static Status RespondTrue(Call& call, const Outcome&) { return call.Json("true"); }
+  static Status RespondEmpty(Call& call, const Outcome&) { return call.Send(200); }
+  static Then RespondWithId(std::string id);
   std::function<void(const Status&)> Later(std::function<Status(Call&)> then);
 
   void Header(const char* name, std::string value);
@@ -72,10 +72,10 @@ class Call final : public std::enable_shared_from_this<Call>, private Waits::Wai
   static Status SendJson(Call& call, Output& out) { return call.Send(200, kJsonType, out.Take()); }
   // Answers with an array, for which `show(out, item)` writes each item. `show` is subject to the rules of a Renderer.
   template <class Item, class Shower>
-  Status RenderArray(std::vector<Item> items, Shower show) {
-    return RenderJson([items = std::move(items), show = std::move(show)](Output& out) {
+  Status RenderArray(std::vector<Item> items, Shower write_item) {
+    return RenderJson([items = std::move(items), write_item = std::move(write_item)](Output& out) {
       out.Array();
-      for (auto item = items.begin(); item != items.end() && !out.full(); ++item) show(out, *item);
+      for (auto item = items.begin(); item != items.end() && !out.full(); ++item) write_item(out, *item);
       return Status();
     });
   }

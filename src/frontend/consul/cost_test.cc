@@ -314,7 +314,7 @@ TEST_F(ConsulCostTest, RequestWithoutRightsCostsTheSameWhateverTheStateHolds) {
     EXPECT_TRUE(CostStaysFlat(kN, [&row](std::size_t n) {
       TestApi& world = World(n);
       const int proposals = world.member.group.proposals;
-      const Cost cost = MeasureCost([&] { EXPECT_NE(world.Ask(row.line, row.body, "").status, 0); });
+      const Cost cost = MeasureCost([&] { EXPECT_NE(world.RoundTrip(row.line, row.body, "").status, 0); });
       EXPECT_EQ(world.member.group.proposals, proposals) << row.line.substr(0, 80);
       return cost;
     })) << row.line.substr(0, 80);
@@ -329,10 +329,10 @@ TEST_F(ConsulCostTest, EveryRouteCostsInProportionToItsRequestAndData) {
       TestApi& world = World(n);
       const Row& row = rows.at(n)[at];
       EXPECT_TRUE(world.Apply(row.before).failures.empty());
-      world.Settle();
-      net::HttpResponse answer;
-      const Cost cost = MeasureCost([&] { answer = world.Ask(row.line, row.body, row.token); });
-      EXPECT_EQ(answer.status, row.status) << answer.body.substr(0, 200);
+      world.RunUntilIdle();
+      net::HttpResponse response;
+      const Cost cost = MeasureCost([&] { response = world.RoundTrip(row.line, row.body, row.token); });
+      EXPECT_EQ(response.status, row.status) << response.body.substr(0, 200);
       return cost;
     }));
   }
@@ -393,7 +393,7 @@ TEST_F(ConsulCostTest, DeletingATreeWakesManyPrefixQueriesInLinearTime) {
     std::list<TestExchange> queries(n);
     std::size_t length = 0;
     for (TestExchange& query : queries) world.Open(&query, "GET kv/" + stem.substr(0, length++) + "b?keys&index=999");
-    world.Settle();
+    world.RunUntilIdle();
     EXPECT_EQ(world.api.blocked(), n);
     return MeasureCost([&] { world.Apply({Op(Verb::kDeleteTree, Entry{"a"})}); });
   }));
@@ -419,7 +419,7 @@ TEST_F(ConsulCostTest, FilterOnChecksHoldsOneCheckAtATime) {
       all.push_back(Op(Verb::kSet, Check{.node = "n1", .id = id, .service_id = "fat"}));
     world.Apply(all);
     return MeasureCost(
-               [&] { EXPECT_EQ(world.Ask("GET health/service/fat?filter=x+in+Checks.ServiceTags").body, "[]"); })
+               [&] { EXPECT_EQ(world.RoundTrip("GET health/service/fat?filter=x+in+Checks.ServiceTags").body, "[]"); })
         .peak_bytes;
   };
   const std::int64_t few = peak_at(4);

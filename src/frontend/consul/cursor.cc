@@ -19,7 +19,7 @@ bool Cursor::AtEnd() {
   }
 }
 
-bool Cursor::Take(std::string_view sign) {
+bool Cursor::Consume(std::string_view sign) {
   if (AtEnd() || !rest_.starts_with(sign)) return false;
   rest_.remove_prefix(sign.size());
   return true;
@@ -33,12 +33,12 @@ std::string_view Cursor::NextWord(std::string_view also) {
           })};
 }
 
-bool Cursor::TakeWord(std::string_view word) {
-  return NextWord({}) == word && Take(word);
+bool Cursor::ConsumeWord(std::string_view word) {
+  return NextWord({}) == word && Consume(word);
 }
 
 void Cursor::Expect(std::string_view sign) {
-  if (!Take(sign)) Miss(sign);
+  if (!Consume(sign)) Miss(sign);
 }
 
 bool Cursor::AtQuote() {
@@ -54,7 +54,7 @@ std::string Cursor::Word(std::string_view also) {
 
 std::string Cursor::Text(std::string_view also) {
   if (!AtQuote()) return Word(also);
-  if (Take("`")) {
+  if (Consume("`")) {
     const std::string_view text = rest_.substr(0, rest_.find('`'));
     rest_.remove_prefix(text.size());
     Expect("`");

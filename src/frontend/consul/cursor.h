@@ -13,8 +13,8 @@ class Cursor {
   explicit Cursor(std::string_view text) : text_(text), rest_(text) {}
 
   bool AtEnd();
-  bool Take(std::string_view sign);
-  bool TakeWord(std::string_view word);
+  bool Consume(std::string_view sign);
+  bool ConsumeWord(std::string_view word);
   void Expect(std::string_view sign);
   bool AtQuote();
   std::string Word(std::string_view also = {});  // letters, digits, _ and these

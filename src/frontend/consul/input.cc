@@ -29,7 +29,7 @@ Input::Input(std::string_view text) : document_{text, {}} {
   const json::Scanned scanned = json::ScanNext(&document_, &at, &error_);
   if (scanned == json::Scanned::kNothing) error_ = "EOF";
   if (scanned != json::Scanned::kValue) document_.nodes.clear();
-  asked_.resize(document_.nodes.size());
+  accessed_.resize(document_.nodes.size());
 }
 
 Status Input::status(const char* prefix) const {
@@ -71,7 +71,7 @@ Value Value::operator[](const char* name) const {
   const json::Document& document = input_->document_;
   for (const std::uint32_t at : Children()) {
     if (!IsCalled(document.TextOf(document.nodes[at]), name)) continue;
-    input_->asked_[at] = true;
+    input_->accessed_[at] = true;
     found.node_ = &document.nodes[at + 1];
   }
   return found;
@@ -96,7 +96,7 @@ void Value::NoOthers(std::initializer_list<const char*> passed_over) const {
   for (const std::uint32_t at : Children()) {
     // Newer clients send the fields of newer servers, empty.
     const std::string_view value = document.TextOf(document.nodes[at + 1]);
-    if (input_->asked_[at] || std::ranges::count(kEmptyValues, value) != 0) continue;
+    if (input_->accessed_[at] || std::ranges::count(kEmptyValues, value) != 0) continue;
     return Fail("json: unknown field " + std::string(document.TextOf(document.nodes[at])));
   }
 }

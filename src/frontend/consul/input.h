@@ -75,7 +75,7 @@ class Input {
  private:
   friend class Value;
   json::Document document_;
-  std::vector<bool> asked_;  // by node
+  std::vector<bool> accessed_;  // by node
   std::string error_;
 };
 

@@ -28,8 +28,8 @@ class ConsulLongReadTest : public testing::Test {
     world.member.executor.RunDue();
     return exchanges.back();
   }
-  std::ptrdiff_t Answered() const {
-    return std::ranges::count_if(exchanges, [](const TestExchange& one) { return one.answer.has_value(); });
+  std::ptrdiff_t ResponseCount() const {
+    return std::ranges::count_if(exchanges, [](const TestExchange& one) { return one.result.has_value(); });
   }
 
   TestApi world;
@@ -37,15 +37,15 @@ class ConsulLongReadTest : public testing::Test {
 };
 
 TEST_F(ConsulLongReadTest, ListShowsTheStateAtItsStartAlthoughTheRecordsAreReplaced) {
-  const net::HttpResponse before = world.Ask(kLongList);
+  const net::HttpResponse before = world.RoundTrip(kLongList);
   const TestExchange& list = Open(kLongList);
   ASSERT_EQ(world.background.size(), 1U);
   Set("big/0", "changed");
   world.Apply({Op(Verb::kDeleteTree, Entry{"big/"})});
   for (const std::string& key : Numbered(5, "big/#")) Set(key, std::string(400'000, 'x'));  // reuses freed memory
-  world.Settle();
-  EXPECT_TRUE(list.answer->body == before.body);
-  EXPECT_EQ(list.answer->headers, before.headers);
+  world.RunUntilIdle();
+  EXPECT_TRUE(list.result->body == before.body);
+  EXPECT_EQ(list.result->headers, before.headers);
 }
 
 TEST_F(ConsulLongReadTest, RendererMayOutliveTheApiAndTheStore) {
@@ -59,7 +59,7 @@ TEST_F(ConsulLongReadTest, RendererMayOutliveTheApiAndTheStore) {
   exchange.handler.reset();
   other.reset();
   task();
-  EXPECT_FALSE(exchange.answer);
+  EXPECT_FALSE(exchange.result);
 }
 
 TEST_F(ConsulLongReadTest, ListsRunOneAtATimeAndPatternsDoNotDelayThem) {
@@ -69,11 +69,11 @@ TEST_F(ConsulLongReadTest, ListsRunOneAtATimeAndPatternsDoNotDelayThem) {
   world.background.clear();
   for (int client = 0; client < 3; ++client) Open(kLongList);
   EXPECT_EQ(world.background.size(), 1U);
-  world.Settle();
-  EXPECT_EQ(Answered(), 3);
+  world.RunUntilIdle();
+  EXPECT_EQ(ResponseCount(), 3);
   matching();
-  world.Settle();
-  EXPECT_THAT(slow.answer->body, HasSubstr(R"("Node":"slow")"));
+  world.RunUntilIdle();
+  EXPECT_THAT(slow.result->body, HasSubstr(R"("Node":"slow")"));
 }
 
 TEST_F(ConsulLongReadTest, ClientsThatLeaveOrHaveNoSpaceDoNotBlockTheLane) {
@@ -82,12 +82,12 @@ TEST_F(ConsulLongReadTest, ClientsThatLeaveOrHaveNoSpaceDoNotBlockTheLane) {
   running.handler.reset();
   queued.handler.reset();
   starved.has_capacity = false;
-  world.Settle();
-  EXPECT_EQ(Answered(), 1);
+  world.RunUntilIdle();
+  EXPECT_EQ(ResponseCount(), 1);
   starved.has_capacity = true;
   starved.on_capacity();
-  world.Settle();
-  EXPECT_TRUE(starved.answer->body == last.answer->body);
+  world.RunUntilIdle();
+  EXPECT_TRUE(starved.result->body == last.result->body);
 }
 
 TEST_F(ConsulLongReadTest, TransactionThatWaitsForTheLaneIsAppliedOnce) {
@@ -95,10 +95,10 @@ TEST_F(ConsulLongReadTest, TransactionThatWaitsForTheLaneIsAppliedOnce) {
   const int proposals = world.member.group.proposals;
   const TestExchange& txn =
       Open("PUT txn", R"([{"KV":{"Verb":"cas","Key":"new"}},{"KV":{"Verb":"get-tree","Key":"big"}}])");
-  EXPECT_FALSE(txn.answer);
-  world.Settle();
-  EXPECT_EQ(txn.answer->status, 200);
-  EXPECT_THAT(txn.answer->body, HasSubstr("big/4"));
+  EXPECT_FALSE(txn.result);
+  world.RunUntilIdle();
+  EXPECT_EQ(txn.result->status, 200);
+  EXPECT_THAT(txn.result->body, HasSubstr("big/4"));
   EXPECT_EQ(world.member.group.proposals, proposals + 1);
 }
 
@@ -107,15 +107,15 @@ TEST_F(ConsulLongReadTest, TransactionThatReadsMuchIsProposedOnlyWithSpaceForIts
   TestExchange txn;
   txn.has_capacity = false;
   world.Open(&txn, "PUT txn", R"([{"KV":{"Verb":"set","Key":"new"}},{"KV":{"Verb":"get-tree","Key":"big"}}])");
-  world.Settle();
+  world.RunUntilIdle();
   ASSERT_EQ(world.member.group.proposals, proposals);
   txn.has_capacity = true;
   txn.on_capacity();
   EXPECT_GE(txn.reserved, 2'000'000U);
   txn.has_capacity = false;  // Its own reservation may have filled the port.
-  world.Settle();
-  ASSERT_TRUE(txn.answer);
-  EXPECT_THAT(txn.answer->body, HasSubstr("big/4"));
+  world.RunUntilIdle();
+  ASSERT_TRUE(txn.result);
+  EXPECT_THAT(txn.result->body, HasSubstr("big/4"));
 }
 
 TEST_F(ConsulLongReadTest, EventFiredWhileTheListIsBuiltIsNotMissed) {
@@ -123,15 +123,15 @@ TEST_F(ConsulLongReadTest, EventFiredWhileTheListIsBuiltIsNotMissed) {
   const TestExchange& list = Open("GET event/list?index=1");
   ASSERT_EQ(world.background.size(), 1U);
   world.Apply({Op(Verb::kSet, Event{"2", "new"})});
-  world.Settle();
-  ASSERT_TRUE(list.answer);
-  EXPECT_THAT(list.answer->body, HasSubstr(R"("Name":"new")"));
+  world.RunUntilIdle();
+  ASSERT_TRUE(list.result);
+  EXPECT_THAT(list.result->body, HasSubstr(R"("Name":"new")"));
 }
 
 TEST_F(ConsulLongReadTest, LongInvalidPatternIsStillRefused) {
-  const net::HttpResponse answer = world.Ask("GET catalog/nodes?filter=Node+matches+`(" + std::string(300, 'a') + "`");
-  EXPECT_EQ(answer.status, 500);
-  EXPECT_THAT(answer.body, HasSubstr("Failed to compile regular expression"));
+  const net::HttpResponse response = world.RoundTrip("GET catalog/nodes?filter=Node+matches+`(" + std::string(300, 'a') + "`");
+  EXPECT_EQ(response.status, 500);
+  EXPECT_THAT(response.body, HasSubstr("Failed to compile regular expression"));
 }
 
 TEST_F(ConsulLongReadTest, BurstOfListsYieldsToTheLoopAndToSmallRequests) {
@@ -139,9 +139,9 @@ TEST_F(ConsulLongReadTest, BurstOfListsYieldsToTheLoopAndToSmallRequests) {
   for (int client = 0; client < 100; ++client) world.Open(&exchanges.emplace_back(), "GET kv/?keys&stale");
   TestExchange small;
   world.Open(&small, "GET kv/absent?stale");
-  EXPECT_TRUE(small.answer);
+  EXPECT_TRUE(small.result);
   for (std::ptrdiff_t before = 0; before < 100; world.member.executor.RunFirst()) {
-    ASSERT_LE(Answered() - std::exchange(before, Answered()), 5);
+    ASSERT_LE(ResponseCount() - std::exchange(before, ResponseCount()), 5);
   }
 }
 
@@ -152,11 +152,11 @@ TEST(ConsulWaitsTest, PrefixQueryIsWokenByEachChangeOfTheSameKey) {
   for (const std::string& value : Numbered(2, "#")) {
     TestExchange query;
     world.Open(&query, "GET kv/a/?keys&index=" + std::to_string(world.member.machine->revision()));
-    world.Settle();
-    EXPECT_FALSE(query.answer);
+    world.RunUntilIdle();
+    EXPECT_FALSE(query.result);
     world.Apply({Op(Verb::kSet, Entry{"a", value}), Op(Verb::kSet, Entry{"a/b", value})});
-    world.Settle();
-    EXPECT_TRUE(query.answer);
+    world.RunUntilIdle();
+    EXPECT_TRUE(query.result);
   }
 }
 
@@ -168,15 +168,15 @@ std::string RegistrationWithTag(const std::string& tag, std::size_t checks) {
 TEST(ConsulTagsTest, ChecksOfAServiceWithLargeTagsShowItsCurrentTagsEverywhere) {
   TestApi world;
   const std::string large(kCopiedTagBytesMax, 'x');
-  ASSERT_EQ(world.Ask("PUT agent/service/register", RegistrationWithTag(large, 1)).status, 200);
+  ASSERT_EQ(world.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 1)).status, 200);
   EXPECT_TRUE(HasLinkedTags(*world.store().Find<Check>(OnNode("n1", "c0"))));
   for (const std::string& tag : {large, std::string("small")}) {
     const std::string shown = R"("ServiceTags":[")" + tag + "\"]";
     for (const char* path : {"health/service/fat?filter=Checks.ServiceTags+is+not+empty", "health/checks/fat",
                              "health/node/n1", "health/state/any", "agent/checks", "agent/health/service/id/fat"}) {
-      EXPECT_THAT(world.Ask(std::string("GET ") + path).body, HasSubstr(shown)) << path;
+      EXPECT_THAT(world.RoundTrip(std::string("GET ") + path).body, HasSubstr(shown)) << path;
     }
-    EXPECT_THAT(world.Ask("PUT txn", R"([{"Check":{"Verb":"get","Check":{"Node":"n1","CheckID":"c0"}}}])").body,
+    EXPECT_THAT(world.RoundTrip("PUT txn", R"([{"Check":{"Verb":"get","Check":{"Node":"n1","CheckID":"c0"}}}])").body,
                 HasSubstr(shown));
     world.Apply({Op(Verb::kSet, Service{"n1", "fat", "fat", {"small"}})});
     for (const std::string& topic : {TopicOf(About::kChecks), TopicOf(About::kNodeChecks, "n1")})
@@ -187,13 +187,13 @@ TEST(ConsulTagsTest, ChecksOfAServiceWithLargeTagsShowItsCurrentTagsEverywhere) 
 TEST(ConsulTagsTest, BelowTheLevelALargeProductIsRefusedBeforeItIsProposed) {
   TestApi world(kLinkedTagsLevel - 1);
   const std::string large(100'000, 'x');
-  EXPECT_EQ(world.Ask("PUT agent/service/register", RegistrationWithTag(large, 2)).status, 200);
+  EXPECT_EQ(world.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 2)).status, 200);
   EXPECT_FALSE(HasLinkedTags(*world.store().Find<Check>(OnNode("n1", "c0"))));
   const int proposals = world.member.group.proposals;
-  EXPECT_EQ(world.Ask("PUT agent/service/register", RegistrationWithTag(large, 50)).status, 413);
+  EXPECT_EQ(world.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 50)).status, 413);
   const std::string checks =
       Repeated(50, R"({"Check":{"Verb":"set","Check":{"Node":"n1","Name":"#","ServiceID":"fat"}}})");
-  EXPECT_EQ(world.Ask("PUT txn", "[" + checks + "]").status, 413);
+  EXPECT_EQ(world.RoundTrip("PUT txn", "[" + checks + "]").status, 413);
   EXPECT_EQ(world.member.group.proposals, proposals);
 }
 

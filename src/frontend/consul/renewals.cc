@@ -42,12 +42,12 @@ void Renewals::Send() {
   busy_ = !waiting_.empty();
   if (!busy_) return;
   bytes_ = 0;
-  auto answer = [this, sent = std::exchange(waiting_, {})](const Result<Outcome>& outcome) {
+  auto on_written = [this, sent = std::exchange(waiting_, {})](const Result<Outcome>& outcome) {
     const std::uint64_t others = sent.size() + waiting_.size() - 1;
     group_.After(std::min(others * kGatherNsForEach, kGatherNsMax), [this] { Send(); });
     for (const Done& done : sent) done(outcome.status());
   };
-  group_.Write(CommandOf(std::exchange(renewals_, {})), {}, 0, std::move(answer));
+  group_.Write(CommandOf(std::exchange(renewals_, {})), {}, 0, std::move(on_written));
 }
 
 }  // namespace quorate::frontend::consul

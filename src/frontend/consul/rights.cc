@@ -8,7 +8,7 @@
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr std::size_t kRightsKept = 4'096, kRightsBytesKept = 64 << 20;
+constexpr std::size_t kCacheEntriesMax = 4'096, kCacheBytesMax = 64 << 20;
 constexpr std::size_t kRuleOverheadBytes = 96;
 
 // The greatest name that is not above is the answer, or shows how much shorter the answer is.
@@ -139,7 +139,7 @@ Result<std::shared_ptr<const Rights>> Authority::RightsOf(const Store& store, st
   const Token* token = TokenOf(store, secret);
   if (token == nullptr) return AclNotFound();
   const Index now = IndexOf(store, TopicOf(About::kAcls));
-  if (std::exchange(known_at_, now) != now || known_.size() > kRightsKept || known_bytes_ > kRightsBytesKept) {
+  if (std::exchange(known_at_, now) != now || known_.size() > kCacheEntriesMax || known_bytes_ > kCacheBytesMax) {
     known_.clear();
     known_bytes_ = 0;
   }

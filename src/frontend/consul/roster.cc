@@ -45,8 +45,8 @@ void Roster::AddOwn(const std::vector<Member>& members, Operations* missing) con
                         .meta = {{"version", kConsulVersion}}};
   if (store.Find<Service>(KeyOf(service)) == nullptr) missing->push_back(Op(Verb::kSet, service));
   const Check alive{node.name, kSerfHealth, "Serf Health Status", kPassing, "", "Agent alive and reachable"};
-  const Check* said = store.Find<Check>(KeyOf(alive));
-  if (said == nullptr || said->status != kPassing) missing->push_back(Op(Verb::kSet, alive));
+  const Check* stored_check = store.Find<Check>(KeyOf(alive));
+  if (stored_check == nullptr || stored_check->status != kPassing) missing->push_back(Op(Verb::kSet, alive));
 }
 
 void Roster::AddAcls(Operations* missing) const {

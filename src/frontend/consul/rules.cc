@@ -25,8 +25,8 @@ class RulesParser {
   RulesParser(std::string_view text, Syntax syntax) : in_(text), syntax_(syntax) {}
 
   Result<std::vector<Rule>> Run() && {
-    in_.Take("\xef\xbb\xbf");  // as editors on Windows begin a file
-    if (in_.Take("{")) Block(0);
+    in_.Consume("\xef\xbb\xbf");  // as editors on Windows begin a file
+    if (in_.Consume("{")) Block(0);
     while (!in_.AtEnd()) Member(0);
     if (!in_.fault().empty()) return Error("Failed to parse ACL rules: " + in_.fault());
     if (!invalid_.empty()) return Error(invalid_);
@@ -35,40 +35,40 @@ class RulesParser {
 
  private:
   void Block(int depth) {
-    const std::size_t before = said_;
-    while (in_.fault().empty() && !in_.Take("}")) Member(depth);
-    if (path_.size() == 2 && said_ == before) Say("");  // a misspelt "policy" must not pass for no rule
+    const std::size_t before = rule_count_;
+    while (in_.fault().empty() && !in_.Consume("}")) Member(depth);
+    if (path_.size() == 2 && rule_count_ == before) AddRule("");  // a misspelt "policy" must not pass for no rule
   }
 
   void Member(int depth) {
     if (depth > kRulesDepthMax) return in_.Fail("they are nested too deeply");
     if (path_.size() < 2) same_name_ = false;
     if (path_.emplace_back(in_.Text("-.")).size() > kRuleNameBytesMax) in_.Fail("a name is too long");
-    if (in_.Take("=") || in_.Take(":")) {
+    if (in_.Consume("=") || in_.Consume(":")) {
       Content(depth + 1);
-    } else if (in_.Take("{")) {
+    } else if (in_.Consume("{")) {
       Block(depth + 1);
     } else {
       Member(depth + 1);
     }
     path_.pop_back();
-    in_.Take(",");
+    in_.Consume(",");
   }
 
   void Content(int depth) {
-    if (in_.Take("{")) return Block(depth);
-    if (depth <= kRulesDepthMax && in_.Take("[")) {
-      for (; in_.fault().empty() && !in_.Take("]"); in_.Take(",")) Content(depth + 1);
+    if (in_.Consume("{")) return Block(depth);
+    if (depth <= kRulesDepthMax && in_.Consume("[")) {
+      for (; in_.fault().empty() && !in_.Consume("]"); in_.Consume(",")) Content(depth + 1);
       return;
     }
     const std::string value = in_.Text("-.");
     if (path_.size() == 3 ? path_[2] == "policy" || path_[2] == "Policy"
                           : path_.size() < 3 && !value.empty() && value != "null")
-      Say(value);
+      AddRule(value);
   }
 
-  void Say(const std::string& level_name) {
-    ++said_;
+  void AddRule(const std::string& level_name) {
+    ++rule_count_;
     const std::string kind = Lower(path_[0]);
     const bool prefix = kind.ends_with(kPrefixSuffix);
     const auto* const resource =
@@ -94,7 +94,7 @@ class RulesParser {
   const Syntax syntax_;
   std::vector<std::string> path_;
   std::vector<Rule> rules_;
-  std::size_t said_ = 0;
+  std::size_t rule_count_ = 0;
   bool same_name_ = false;  // the last rule is about the resource and name that path_ has now
   std::string invalid_;
 };

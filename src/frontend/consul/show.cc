@@ -11,7 +11,7 @@ std::string_view JsonOf(NoTags none) {
   return none == NoTags::kNull ? "null" : "[]";
 }
 
-void ShowTagged(Output& out, Output::Name name, const Service& service) {
+void WriteTaggedAddresses(Output& out, Output::Name name, const Service& service) {
   if (service.tagged_addresses.empty()) return;
   out.Object(name);
   for (const TaggedAddress& one : service.tagged_addresses)
@@ -19,12 +19,12 @@ void ShowTagged(Output& out, Output::Name name, const Service& service) {
   out.End();
 }
 
-Output& ShowWeights(Output& out, Output::Name name, const Service& service) {
+Output& WriteWeights(Output& out, Output::Name name, const Service& service) {
   return out.Object(name).Signed("Passing", service.weight_passing).Signed("Warning", service.weight_warning).End();
 }
 
 // No service is of the mesh, but filters ask in order to leave those out.
-Output& ShowNoMesh(Output& out, const Service& service, Output::Name proxy, Output::Name connect) {
+Output& WriteEmptyMeshFields(Output& out, const Service& service, Output::Name proxy, Output::Name connect) {
   if (&service != Specimen().service) return out.Raw(proxy, R"({"MeshGateway":{},"Expose":{}})").Raw(connect, "{}");
   out.Object(proxy).Text("DestinationServiceName", "").Text("DestinationServiceID", "").Text("LocalServiceAddress", "");
   out.Number("LocalServicePort", 0).Raw("Upstreams", R"([{"DestinationName":""}])").End();
@@ -43,7 +43,7 @@ Output& BeginCheck(Output& out, const Check& check, const Service* service, NoTa
   return out.Tags("ServiceTags", TagsOf(check, service), JsonOf(none)).Text("Type", check.type);
 }
 
-void ShowDefinition(Output& out, const Definition& how) {
+void WriteDefinition(Output& out, const Definition& how) {
   if (how.interval_ns != 0) out.Text("Interval", DurationText(how.interval_ns));
   if (how.output_max != 0) out.Signed("OutputMaxSize", how.output_max);
   if (how.timeout_ns != 0) out.Text("Timeout", DurationText(how.timeout_ns));
@@ -73,12 +73,12 @@ Output& BeginService(Output& out, const Service& service) {
 
 }  // namespace
 
-void Show(Output& out, const Entry& entry) {
+void WriteJson(Output& out, const Entry& entry) {
   out.Object().Number("LockIndex", entry.lock_index).Text("Key", entry.key).Number("Flags", entry.flags);
   out.Base64("Value", entry.value).TextIfAny("Session", entry.session).Indexes(entry).End();
 }
 
-void Show(Output& out, const Session& session) {
+void WriteJson(Output& out, const Session& session) {
   out.Object().Text("ID", session.id).Text("Name", session.name).Text("Node", session.node);
   out.Number("LockDelay", session.lock_delay_ns).Text("Behavior", session.deletes ? "delete" : "release");
   out.Text("TTL", session.ttl).List("NodeChecks", session.node_checks);
@@ -93,58 +93,58 @@ void Show(Output& out, const Session& session) {
   out.Indexes(session).End();
 }
 
-void Show(Output& out, const Node& node) {
+void WriteJson(Output& out, const Node& node) {
   BeginNode(out, node).Map("Meta", node.meta).Indexes(node).End();
 }
 
-void Show(Output& out, const Service& service, NoTags none) {
+void WriteJson(Output& out, const Service& service, NoTags none) {
   BeginService(out, service).Tags("Tags", service.tags, JsonOf(none)).Text("Address", service.address);
-  ShowTagged(out, "TaggedAddresses", service);
+  WriteTaggedAddresses(out, "TaggedAddresses", service);
   out.Map("Meta", service.meta).Signed("Port", service.port);
-  ShowWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
-  ShowNoMesh(out, service, "Proxy", "Connect").Indexes(service).End();
+  WriteWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
+  WriteEmptyMeshFields(out, service, "Proxy", "Connect").Indexes(service).End();
 }
 
-void Show(Output& out, const Check& check, const Service* service, NoTags none) {
+void WriteJson(Output& out, const Check& check, const Service* service, NoTags none) {
   BeginCheck(out, check, service, none).Object("Definition");
-  if (!check.hidden) ShowDefinition(out, check.definition);
+  if (!check.hidden) WriteDefinition(out, check.definition);
   out.End().Indexes(check).End();
 }
 
-void Show(Output& out, const Instance& instance, NoTags none) {
-  Show(out.Object().Key("Node"), *instance.node);
-  Show(out.Key("Service"), *instance.service, none);
+void WriteJson(Output& out, const Instance& instance, NoTags none) {
+  WriteJson(out.Object().Key("Node"), *instance.node);
+  WriteJson(out.Key("Service"), *instance.service, none);
   if (instance.checks.empty() && instance.node_checks == nullptr) {
     out.Raw("Checks", JsonOf(none)).End();
     return;
   }
   out.Array("Checks");
   instance.AnyCheck([&](const Check* check) {
-    Show(out, *check, instance.service, none);
+    WriteJson(out, *check, instance.service, none);
     return out.full();
   });
   out.End().End();
 }
 
-void ShowFlat(Output& out, const Instance& instance) {
+void WriteCatalogService(Output& out, const Instance& instance) {
   const Service& service = *instance.service;
   BeginNode(out, *instance.node).Map("NodeMeta", instance.node->meta).Text("ServiceKind", "");
   out.Text("ServiceID", service.id).Text("ServiceName", service.name).Tags("ServiceTags", service.tags);
-  ShowTagged(out.Text("ServiceAddress", service.address), "ServiceTaggedAddresses", service);
-  ShowWeights(out, "ServiceWeights", service).Map("ServiceMeta", service.meta, "{}");
+  WriteTaggedAddresses(out.Text("ServiceAddress", service.address), "ServiceTaggedAddresses", service);
+  WriteWeights(out, "ServiceWeights", service).Map("ServiceMeta", service.meta, "{}");
   out.Signed("ServicePort", service.port).Flag("ServiceEnableTagOverride", service.tag_override);
-  ShowNoMesh(out, service, "ServiceProxy", "ServiceConnect").Indexes(service).End();
+  WriteEmptyMeshFields(out, service, "ServiceProxy", "ServiceConnect").Indexes(service).End();
 }
 
-void ShowLocal(Output& out, const Service& service, std::string_view hash) {
+void WriteAgentJson(Output& out, const Service& service, std::string_view hash) {
   BeginService(out, service).Tags("Tags", service.tags).Map("Meta", service.meta, "{}");
-  ShowTagged(out.Signed("Port", service.port).Text("Address", service.address), "TaggedAddresses", service);
-  ShowWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
-  if (&service == Specimen().service) ShowNoMesh(out, service, "Proxy", "Connect");
+  WriteTaggedAddresses(out.Signed("Port", service.port).Text("Address", service.address), "TaggedAddresses", service);
+  WriteWeights(out, "Weights", service).Flag("EnableTagOverride", service.tag_override);
+  if (&service == Specimen().service) WriteEmptyMeshFields(out, service, "Proxy", "Connect");
   out.TextIfAny("ContentHash", hash).End();
 }
 
-void ShowLocal(Output& out, const Check& check, const Service* service, std::string_view definition, NoTags none) {
+void WriteAgentJson(Output& out, const Check& check, const Service* service, std::string_view definition, NoTags none) {
   BeginCheck(out, check, service, none)
       .Raw("Definition", definition)
       .Number("CreateIndex", 0)
@@ -152,7 +152,7 @@ void ShowLocal(Output& out, const Check& check, const Service* service, std::str
       .End();
 }
 
-void ShowQueryMeta(Output& out, bool known_leader, std::string_view consistency) {
+void WriteQueryMeta(Output& out, bool known_leader, std::string_view consistency) {
   out.Number("Index", 0)
       .Number("LastContact", 0)
       .Flag("KnownLeader", known_leader)

@@ -11,20 +11,20 @@ namespace quorate::frontend::consul {
 // Without tags Consul says [] on most routes, and null on these.
 enum class NoTags : std::uint8_t { kEmpty, kNull };
 
-void Show(Output& out, const Entry& entry);
-void Show(Output& out, const Session& session);
-void Show(Output& out, const Node& node);
-void Show(Output& out, const Service& service, NoTags none = NoTags::kEmpty);
+void WriteJson(Output& out, const Entry& entry);
+void WriteJson(Output& out, const Session& session);
+void WriteJson(Output& out, const Node& node);
+void WriteJson(Output& out, const Service& service, NoTags none = NoTags::kEmpty);
 // `service` is that of the check. It is needed only if the check shows its tags (coord/consul/check_tags.h).
-void Show(Output& out, const Check& check, const Service* service, NoTags none = NoTags::kEmpty);
-void Show(Output& out, const Instance& instance, NoTags none = NoTags::kEmpty);
-void ShowFlat(Output& out, const Instance& instance);  // as the catalogue does
+void WriteJson(Output& out, const Check& check, const Service* service, NoTags none = NoTags::kEmpty);
+void WriteJson(Output& out, const Instance& instance, NoTags none = NoTags::kEmpty);
+void WriteCatalogService(Output& out, const Instance& instance);  // as the catalogue does
 // As /v1/agent does. `definition` is JSON.
-void ShowLocal(Output& out, const Service& service, std::string_view hash = {});
-void ShowLocal(Output& out, const Check& check, const Service* service, std::string_view definition = "{}",
+void WriteAgentJson(Output& out, const Service& service, std::string_view hash = {});
+void WriteAgentJson(Output& out, const Check& check, const Service* service, std::string_view definition = "{}",
                NoTags none = NoTags::kEmpty);
 // Some answers repeat their headers as fields.
-void ShowQueryMeta(Output& out, bool known_leader, std::string_view consistency);
+void WriteQueryMeta(Output& out, bool known_leader, std::string_view consistency);
 
 // Has one of everything, and "*" as the key of each map: shown, it tells a filter what may be asked for.
 const Instance& Specimen();

@@ -57,17 +57,17 @@ void Waits::Wake(ByTopic& among, std::string_view topic) {
 void Waits::Wake(Waiter* waiter) {
   Remove(waiter);
   waiter->woken_ = woken_.insert(woken_.end(), waiter);
-  if (!std::exchange(telling_, true)) group_.After(0, [this] { Tell(); });
+  if (!std::exchange(telling_, true)) group_.After(0, [this] { RunWokenWaiters(); });
 }
 
-void Waits::Tell() {
+void Waits::RunWokenWaiters() {
   constexpr std::uint64_t kTurnNs = 2'000'000;
   const std::uint64_t end_ns = group_.clock.MonotonicNs() + kTurnNs;
   while (!woken_.empty()) {
     Waiter* waiter = woken_.front();
     Remove(waiter);
     waiter->OnWoken();
-    if (group_.clock.MonotonicNs() > end_ns) return group_.After(0, [this] { Tell(); });
+    if (group_.clock.MonotonicNs() > end_ns) return group_.After(0, [this] { RunWokenWaiters(); });
   }
   telling_ = false;
 }

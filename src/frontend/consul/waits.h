@@ -44,7 +44,7 @@ class Waits final : private Listener {
   void OnChanged(const std::string& topic) override;
   void Wake(ByTopic& among, std::string_view topic);
   void Wake(Waiter* waiter);
-  void Tell();
+  void RunWokenWaiters();
 
   Group& group_;
   ByTopic exact_, prefixes_;

@@ -5,7 +5,7 @@
 namespace quorate::frontend::dns {
 namespace {
 
-constexpr std::uint16_t kIsAnswer = 0x8000, kOpcode = 0x7800, kAuthoritative = 0x0400, kTruncated = 0x0200;
+constexpr std::uint16_t kIsResponse = 0x8000, kOpcode = 0x7800, kAuthoritative = 0x0400, kTruncated = 0x0200;
 constexpr std::uint16_t kRecursionDesired = 0x0100, kCheckingDisabled = 0x0010;
 constexpr std::uint16_t kDnssecOk = 0x8000;  // among EDNS's flags
 constexpr std::uint16_t kInternet = 1, kAnyClass = 255;
@@ -66,7 +66,7 @@ std::optional<Query> ReadQuery(std::string_view message) {
   Query query;
   query.id = Read16(message);
   query.flags = Read16(message.substr(2));
-  if ((query.flags & kIsAnswer) != 0) return std::nullopt;
+  if ((query.flags & kIsResponse) != 0) return std::nullopt;
   query.refusal = ReadSections(message, &query);
   if ((query.flags & kOpcode) != 0) query.refusal = Code::kNotImplemented;
   return query;
@@ -120,11 +120,11 @@ std::string RecordBody(Type type, std::uint32_t ttl, std::string_view data) {
   return body;
 }
 
-void BeginAnswer(const Query& query, std::string* out) {
+void BeginResponse(const Query& query, std::string* out) {
   out->assign(kHeaderBytes, '\0').append(query.question);
 }
 
-void EndAnswer(const Query& query, const Summary& summary, std::size_t udp_bytes, std::string* out) {
+void EndResponse(const Query& query, const Summary& summary, std::size_t udp_bytes, std::string* out) {
   const auto code = static_cast<std::uint32_t>(summary.code);
   if (query.edns_bytes) {
     out->push_back('\0');
@@ -133,7 +133,7 @@ void EndAnswer(const Query& query, const Summary& summary, std::size_t udp_bytes
     Append32((code >> 4) << 24 | (query.dnssec_ok ? kDnssecOk : 0), out);
     Append16(0, out);
   }
-  std::size_t flags = kIsAnswer | (query.flags & (kOpcode | kRecursionDesired | kCheckingDisabled)) | (code & 15);
+  std::size_t flags = kIsResponse | (query.flags & (kOpcode | kRecursionDesired | kCheckingDisabled)) | (code & 15);
   if (summary.code == Code::kNoError || summary.code == Code::kNoSuchName) flags |= kAuthoritative;
   if (summary.truncated) flags |= kTruncated;
   std::string header;

@@ -76,7 +76,7 @@ struct Summary {
   std::size_t answers = 0, authorities = 0, additionals = 0;
 };
 // Records are appended between these two. `udp_bytes` is what EDNS says that this server takes.
-void BeginAnswer(const Query& query, std::string* out);
-void EndAnswer(const Query& query, const Summary& summary, std::size_t udp_bytes, std::string* out);
+void BeginResponse(const Query& query, std::string* out);
+void EndResponse(const Query& query, const Summary& summary, std::size_t udp_bytes, std::string* out);
 
 }  // namespace quorate::frontend::dns

@@ -8,7 +8,7 @@
 namespace quorate::frontend::dns {
 namespace {
 
-constexpr std::size_t kKeptBytesMax = 16 << 20;
+constexpr std::size_t kCacheBytesMax = 16 << 20;
 constexpr std::size_t kOfferedBytes = 1232;  // crosses any network in one piece
 
 std::size_t MemoryOf(const Records& records) {
@@ -28,23 +28,23 @@ void Responder::AnswerDatagram(std::string_view message, const net::IpAddress& f
                                std::string* out) {
   const std::optional<Query> query = ReadQuery(message);
   if (!query) return out->clear();
-  BeginAnswer(*query, out);
+  BeginResponse(*query, out);
   if (query->refusal == Code::kNoError && !amplification_.Allows(from, now_ns)) {
     ++counters_.limited;
-    return EndAnswer(*query, {.truncated = true}, kOfferedBytes, out);
+    return EndResponse(*query, {.truncated = true}, kOfferedBytes, out);
   }
   const auto limit = std::clamp<std::size_t>(query->edns_bytes.value_or(0), kPlainUdpBytes, settings_.udp_bytes);
-  EndAnswer(*query, Fill(*query, from, limit, out), kOfferedBytes, out);
+  EndResponse(*query, Fill(*query, from, limit, out), kOfferedBytes, out);
   if (out->size() > message.size()) amplification_.Charge(from, out->size() - message.size(), now_ns);
 }
 
 void Responder::AnswerOnStream(std::string_view message, const net::IpAddress& from, std::string* out) {
   const std::optional<Query> query = ReadQuery(message);
   if (!query) return out->clear();
-  BeginAnswer(*query, out);
+  BeginResponse(*query, out);
   Summary summary = Fill(*query, from, kMessageBytesMax, out);
   summary.truncated = false;  // there is no larger way to ask, and resolvers would take it for a failure
-  EndAnswer(*query, summary, kOfferedBytes, out);
+  EndResponse(*query, summary, kOfferedBytes, out);
 }
 
 Summary Responder::Fill(const Query& query, const net::IpAddress& from, std::size_t limit, std::string* out) {
@@ -59,18 +59,18 @@ Summary Responder::Fill(const Query& query, const net::IpAddress& from, std::siz
 
 const Records& Responder::RecordsOf(const Query& query) {
   const std::uint64_t version = directory_.version();
-  if (std::exchange(kept_version_, version) != version || kept_bytes_ > kKeptBytesMax) {
-    kept_.clear();
-    kept_bytes_ = 0;
+  if (std::exchange(cache_version_, version) != version || cache_bytes_ > kCacheBytesMax) {
+    cache_.clear();
+    cache_bytes_ = 0;
   }
   std::string key = net::LowerCase(query.name);  // no label is so long that its length is a letter
   Append16(static_cast<std::size_t>(query.type), &key);
-  const auto [kept, is_new] = kept_.try_emplace(key);
+  const auto [cached, is_new] = cache_.try_emplace(key);
   if (is_new) {
-    kept->second = LookUp(std::string_view(key).substr(0, query.name.size()), query.type, settings_, directory_);
-    kept_bytes_ += key.size() + MemoryOf(kept->second);
+    cached->second = LookUp(std::string_view(key).substr(0, query.name.size()), query.type, settings_, directory_);
+    cache_bytes_ += key.size() + MemoryOf(cached->second);
   }
-  return kept->second;
+  return cached->second;
 }
 
 }  // namespace quorate::frontend::dns

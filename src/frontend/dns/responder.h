@@ -44,9 +44,9 @@ class Responder {
   Amplification amplification_;
   Packing packing_;
   Counters counters_;
-  std::unordered_map<std::string, Records> kept_;  // by name and type
-  std::uint64_t kept_version_ = 0;
-  std::size_t kept_bytes_ = 0;
+  std::unordered_map<std::string, Records> cache_;  // by name and type
+  std::uint64_t cache_version_ = 0;
+  std::size_t cache_bytes_ = 0;
 };
 
 }  // namespace quorate::frontend::dns

@@ -17,21 +17,21 @@ class ResponderTest : public ::testing::Test {
   std::size_t Gain(const std::string& from, int questions = 1) {
     std::size_t gain = 0;
     for (int i = 0; i < questions; ++i) {
-      responder_.AnswerDatagram(question_, *net::IpAddress::Parse(from), now_ns_, &answer_);
-      gain += answer_.size() - question_.size();
+      responder_.AnswerDatagram(question_, *net::IpAddress::Parse(from), now_ns_, &response_);
+      gain += response_.size() - question_.size();
     }
     return gain;
   }
   Code CodeOf(std::string_view name) {
-    responder_.AnswerOnStream(MakeQuestion(name, Type::kA), {}, &answer_);
-    return static_cast<Code>(answer_[3] & 15);
+    responder_.AnswerOnStream(MakeQuestion(name, Type::kA), {}, &response_);
+    return static_cast<Code>(response_[3] & 15);
   }
 
   Settings settings_;
   FakeDirectory directory_;
   Responder responder_{settings_, directory_, 1};
   const std::string question_ = MakeQuestion("web.service.consul", Type::kSrv, 65'535);
-  std::string answer_;
+  std::string response_;
   std::uint64_t now_ns_ = 1000 * kNsPerSecond;
 };
 
@@ -45,10 +45,10 @@ TEST_F(ResponderTest, ANetworkGetsItsRateHoweverOftenItIsAskedFor) {
 TEST_F(ResponderTest, OthersAndTcpAreServedMeanwhile) {
   Gain("2001:db8::1", 100);
   EXPECT_EQ(Gain("2001:db8:0:ff::2"), 0U);
-  EXPECT_NE(answer_[2] & 2, 0) << "not truncated";
+  EXPECT_NE(response_[2] & 2, 0) << "not truncated";
   EXPECT_GT(Gain("2001:db8:0:100::1"), 0U);
-  responder_.AnswerOnStream(question_, *net::IpAddress::Parse("2001:db8::1"), &answer_);
-  EXPECT_EQ(Read16(answer_.substr(6)), 300);
+  responder_.AnswerOnStream(question_, *net::IpAddress::Parse("2001:db8::1"), &response_);
+  EXPECT_EQ(Read16(response_.substr(6)), 300);
 }
 
 TEST_F(ResponderTest, AllNetworksTogetherAreBoundedButNotTheTrusted) {

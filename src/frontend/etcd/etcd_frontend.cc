@@ -184,7 +184,7 @@ constexpr std::string_view kNodeMethods[] = {
 template <std::size_t kPlace = 0>
 void AddNodeMethods(MethodTable* table) {
   const UnaryMethod ask = [](Services& services, std::string_view message, const Reply& reply) {
-    AskNode(kNodeMethods[kPlace].substr(kOwnPackage.size()), services, message, reply);
+    ForwardToNode(kNodeMethods[kPlace].substr(kOwnPackage.size()), services, message, reply);
   };
   (*table)[kNodeMethods[kPlace]] = {.unary = ask, .learner_too = true};
   if constexpr (kPlace + 1 < std::size(kNodeMethods)) AddNodeMethods<kPlace + 1>(table);

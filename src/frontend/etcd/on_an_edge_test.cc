@@ -30,7 +30,7 @@ struct Served {
   }
   ~Served() {
     for (Client& client : clients) client.handler->OnDone();
-    Settle();
+    RunUntilIdle();
     EXPECT_EQ(group.machine().watches().size(), 0u);
   }
 
@@ -39,7 +39,7 @@ struct Served {
     client.handler = frontend.Open("/etcdserverpb." + method, client.call);
     return client;
   }
-  FakeCall& Ask(const std::string& method, const google::protobuf::MessageLite& request) {
+  FakeCall& StartCall(const std::string& method, const google::protobuf::MessageLite& request) {
     Client& client = Open(method);
     client.handler->OnMessage(request.SerializeAsString());
     return client.call;
@@ -48,16 +48,16 @@ struct Served {
     etcdserverpb::PutRequest put;
     put.set_key(key);
     put.set_value(std::string(bytes, 'v'));
-    return Ask("KV/Put", put);
+    return StartCall("KV/Put", put);
   }
   Client& Watch(const std::string& key) {
     etcdserverpb::WatchRequest request;
     request.mutable_create_request()->set_key(key);
-    Ask("Watch/Watch", request);
-    Settle();
+    StartCall("Watch/Watch", request);
+    RunUntilIdle();
     return clients.back();
   }
-  void Settle() {
+  void RunUntilIdle() {
     while (here.RunReady() || main_executor.RunReady()) continue;
   }
 
@@ -85,7 +85,7 @@ class SeededClients {
       for (int i = 0; i < 12; ++i) Control();
       for (int i = 0; i < 40; ++i) Act();
       for (std::size_t i = 0; i < kStreams; ++i) SetFull(i, false);
-      served_.Settle();
+      served_.RunUntilIdle();
     }
     Seen seen;
     for (std::size_t i = 0; i < served_.clients.size(); ++i) {
@@ -118,7 +118,7 @@ class SeededClients {
       create->set_prev_kv(Below(2) == 0);
     }
     served_.clients[random_() % kStreams].handler->OnMessage(request.SerializeAsString());
-    if (++controls_ % 12 == 0) served_.Settle();
+    if (++controls_ % 12 == 0) served_.RunUntilIdle();
   }
   void Act() {
     const int what = Below(8);
@@ -129,13 +129,13 @@ class SeededClients {
       etcdserverpb::DeleteRangeRequest remove;
       remove.set_key(Key());
       remove.set_prev_kv(true);
-      served_.Ask("KV/DeleteRange", remove);
+      served_.StartCall("KV/DeleteRange", remove);
     } else if (what == 4) {
       etcdserverpb::RangeRequest range;
       range.set_key(Key());
       range.set_range_end("l");
       range.set_serializable(true);
-      served_.Ask("KV/Range", range);
+      served_.StartCall("KV/Range", range);
     } else if (what == 5) {
       etcdserverpb::WatchRequest progress;
       progress.mutable_progress_request();
@@ -179,7 +179,7 @@ TEST(OnAnEdgeTest, NoAnswerComesBeforeItsEvent) {
   std::size_t sent_by_then = 0;
   served.worker.backend.Propose({}, {{}, coord::PutRequest{"k", {}}},
                               [&](const auto&) { sent_by_then = stream.sent.size(); });
-  served.Settle();
+  served.RunUntilIdle();
   EXPECT_EQ(sent_by_then, 2u);
 }
 
@@ -190,13 +190,13 @@ TEST(OnAnEdgeTest, AFullStreamHoldsNobodyUpAndIsLookedAtAgain) {
   slow.room = false;
   for (int i = 0; i < 20; ++i) {
     served.Put("k", 1 << 20);
-    served.Settle();
+    served.RunUntilIdle();
   }
   EXPECT_EQ(quick.sent.size(), 21u);
   EXPECT_EQ(slow.sent.size(), 1u);
   slow.room = true;  // and nobody says so
   served.here.Advance(1'000'000'000);
-  served.Settle();
+  served.RunUntilIdle();
   std::size_t bytes = 0;
   for (const std::string& message : slow.sent) bytes += message.size();
   EXPECT_EQ(bytes >> 20, 20u);
@@ -211,7 +211,7 @@ TEST(OnAnEdgeTest, EventsForAnEdgeThatStandsStillStayAtHome) {
   }
   served.here.RunReady();
   EXPECT_EQ(stream.sent.size(), 2u);
-  served.Settle();
+  served.RunUntilIdle();
   etcdserverpb::WatchResponse last;
   ASSERT_TRUE(last.ParseFromString(stream.sent.back()));
   EXPECT_EQ(last.header().revision(), 6);
@@ -224,7 +224,7 @@ TEST(OnAnEdgeTest, AnEdgeLagsUntilItHasReachedItsWatches) {
   served.here.RunReady();
   served.main_executor.RunReady();
   EXPECT_TRUE(served.worker.backend.LagsWithEvents());
-  served.Settle();
+  served.RunUntilIdle();
   EXPECT_FALSE(served.worker.backend.LagsWithEvents());
   for (std::size_t i = 0; i < 100; ++i) EXPECT_EQ(served.clients[i].call.sent.size(), 2u);
 }
@@ -233,15 +233,15 @@ TEST(OnAnEdgeTest, WhatHomeHasNotTakenStopsTheReadingAndWhatItHasNotAnsweredDoes
   bool paused = false;
   Served served(true, {.pause_reading = [&paused](bool hold) { paused = hold; }});
   served.group.HoldAnswers();
-  int answers = 0;
-  for (int i = 0; i < 100'000; ++i) served.worker.backend.ReadBarrier({}, [&answers](const Status&) { ++answers; });
+  int responses = 0;
+  for (int i = 0; i < 100'000; ++i) served.worker.backend.ReadBarrier({}, [&responses](const Status&) { ++responses; });
   served.here.RunReady();
   EXPECT_TRUE(paused);
-  served.Settle();
+  served.RunUntilIdle();
   EXPECT_FALSE(paused);
-  served.worker.backend.Read({}, coord::StatusQuery(), [&answers](const auto&) { ++answers; });
-  served.Settle();
-  EXPECT_EQ(answers, 1);
+  served.worker.backend.Read({}, coord::StatusQuery(), [&responses](const auto&) { ++responses; });
+  served.RunUntilIdle();
+  EXPECT_EQ(responses, 1);
 }
 
 TEST(OnAnEdgeTest, ALargeAnswerIsCountedBeforeItIsMade) {
@@ -252,15 +252,15 @@ TEST(OnAnEdgeTest, ALargeAnswerIsCountedBeforeItIsMade) {
   etcdserverpb::DeleteRangeRequest remove;
   remove.set_key("k");
   remove.set_prev_kv(true);
-  const std::array calls = {&served.Ask("KV/Range", txn.success(0).request_range()), &served.Ask("KV/Txn", txn),
-                            &served.Ask("KV/DeleteRange", remove)};
+  const std::array calls = {&served.StartCall("KV/Range", txn.success(0).request_range()), &served.StartCall("KV/Txn", txn),
+                            &served.StartCall("KV/DeleteRange", remove)};
   for (FakeCall* call : calls) call->room = false;  // while they are on their way
-  served.Settle();
+  served.RunUntilIdle();
   for (FakeCall* call : calls) {
     ASSERT_TRUE(call->sent.empty() && call->waiting);
     call->waiting();
     EXPECT_GE(call->reserved, 100'000u);
-    served.Settle();
+    served.RunUntilIdle();
     ASSERT_EQ(call->sent.size(), 1u);
     EXPECT_GE(call->sent[0].size(), 100'000u);
   }

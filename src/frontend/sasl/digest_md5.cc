@@ -62,14 +62,14 @@ class DigestExchange final : public SaslExchange {
  public:
   explicit DigestExchange(std::shared_ptr<const PasswordsByUser> passwords) : passwords_(std::move(passwords)) {}
 
-  Result<Step> Take(std::string_view token) override {
+  Result<Step> ProcessToken(std::string_view token) override {
     if (nonce_.empty() && token.empty()) return Challenge();
-    const bool due = !nonce_.empty() && !std::exchange(answered_, true);
-    Directives said = due && token.size() <= kResponseBytesMax ? ParseDirectives(token) : Directives();
-    if (said["cnonce"].empty() || net::LowerCase(said["digest-uri"]) != "zookeeper/zk-sasl-md5") {
+    const bool due = !nonce_.empty() && !std::exchange(response_received_, true);
+    Directives directives = due && token.size() <= kResponseBytesMax ? ParseDirectives(token) : Directives();
+    if (directives["cnonce"].empty() || net::LowerCase(directives["digest-uri"]) != "zookeeper/zk-sasl-md5") {
       return Status::InvalidArgument("it does not speak ZooKeeper's DIGEST-MD5");
     }
-    return Judge(said);
+    return VerifyResponse(directives);
   }
 
  private:
@@ -81,34 +81,34 @@ class DigestExchange final : public SaslExchange {
   }
 
   // A stranger costs as much time as a user.
-  Result<Step> Judge(Directives& said) const {
-    const std::string& user = said["username"];
-    const std::string& shown = said["response"];
+  Result<Step> VerifyResponse(Directives& directives) const {
+    const std::string& user = directives["username"];
+    const std::string& response = directives["response"];
     const bool known = passwords_->contains(user);
     const std::string password = known ? passwords_->at(user) : nonce_;
     // The RFC and Java hash Latin-1 where they can; kazoo does not.
     const std::string as_given = user + ":zk-sasl-md5:" + password;
     for (const std::string& login : {as_given, InLatin1(user) + ":zk-sasl-md5:" + InLatin1(password)}) {
-      const std::string due = Proof(login, "AUTHENTICATE:", said);
-      if (known && shown.size() == due.size() && CRYPTO_memcmp(shown.data(), due.data(), due.size()) == 0) {
-        return Step{"rspauth=" + Proof(login, ":", said), user};
+      const std::string due = Proof(login, "AUTHENTICATE:", directives);
+      if (known && response.size() == due.size() && CRYPTO_memcmp(response.data(), due.data(), due.size()) == 0) {
+        return Step{"rspauth=" + Proof(login, ":", directives), user};
       }
     }
     return Status::InvalidArgument(known ? "a wrong password for " + user : "the JAAS file has no such user");
   }
 
   // With this end's nonce, count and quality of protection: a client that has used others does not match.
-  std::string Proof(const std::string& login, const std::string& method, Directives& said) const {
-    std::string a1 = Md5(login) + ":" + nonce_ + ":" + said["cnonce"];
-    if (said.contains("authzid")) a1 += ":" + said["authzid"];
-    const std::string a2 = method + said["digest-uri"];
+  std::string Proof(const std::string& login, const std::string& method, Directives& directives) const {
+    std::string a1 = Md5(login) + ":" + nonce_ + ":" + directives["cnonce"];
+    if (directives.contains("authzid")) a1 += ":" + directives["authzid"];
+    const std::string a2 = method + directives["digest-uri"];
     return HexDigits(
-        Md5(HexDigits(Md5(a1)) + ":" + nonce_ + ":00000001:" + said["cnonce"] + ":auth:" + HexDigits(Md5(a2))));
+        Md5(HexDigits(Md5(a1)) + ":" + nonce_ + ":00000001:" + directives["cnonce"] + ":auth:" + HexDigits(Md5(a2))));
   }
 
   const std::shared_ptr<const PasswordsByUser> passwords_;
   std::string nonce_;
-  bool answered_ = false;
+  bool response_received_ = false;
 };
 
 }  // namespace

@@ -45,12 +45,12 @@ std::string Gss::TakeName(Handle name) const {
 Status Gss::Failure(Code major, Code minor) const {
   constexpr Code kUnspecified = 13 << 16;
   constexpr int kOfGss = 1, kOfMechanism = 2;
-  constexpr std::size_t kShownMax = 400;
+  constexpr std::size_t kMessageBytesMax = 400;
   const auto words = [this](Code code, int kind) {
     Code ignored = 0, more = 0;
     Buffer text;
     display_status(&ignored, code, kind, nullptr, &more, &text);
-    return TakeBytes(text).substr(0, kShownMax);
+    return TakeBytes(text).substr(0, kMessageBytesMax);
   };
   std::string why = "Kerberos";
   if (major != kUnspecified) why += ": " + words(major, kOfGss);

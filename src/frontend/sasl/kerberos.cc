@@ -78,30 +78,30 @@ class KerberosExchange final : public SaslExchange {
   ~KerberosExchange() override { gss_.delete_sec_context(&minor_, &context_, nullptr); }
 
   // A step that goes well names the next.
-  Result<Step> Take(std::string_view token) override {
+  Result<Step> ProcessToken(std::string_view token) override {
     const Stage stage = std::exchange(stage_, Stage::kOver);
     if (stage == Stage::kOffer) return Offer();
     if (stage == Stage::kOver || token.empty() || token.size() > kTokenBytesMax) {
       return Status::InvalidArgument("it does not speak Kerberos");
     }
     const Gss::Buffer in{token.size(), token.data()};
-    return stage == Stage::kTicket ? TakeTicket(in) : TakeChoice(in);
+    return stage == Stage::kTicket ? AcceptTicket(in) : AcceptSecurityLayer(in);
   }
 
  private:
   enum class Stage { kTicket, kOffer, kChoice, kOver };
 
-  Result<Step> TakeTicket(const Gss::Buffer& in) {
+  Result<Step> AcceptTicket(const Gss::Buffer& in) {
     Gss::Handle client = nullptr;
     Gss::Buffer out;
     const Gss::Code major = gss_.accept_sec_context(&minor_, &context_, service_->credentials(), &in, nullptr, &client,
                                                     nullptr, &out, nullptr, nullptr, nullptr);
-    std::string answer = gss_.TakeBytes(out);
+    std::string reply = gss_.TakeBytes(out);
     principal_ = gss_.TakeName(client);
     if (major != Gss::kComplete && major != Gss::kContinueNeeded) return gss_.Failure(major, minor_);
-    if (major == Gss::kComplete && answer.empty()) return Offer();
+    if (major == Gss::kComplete && reply.empty()) return Offer();
     stage_ = major == Gss::kComplete ? Stage::kOffer : Stage::kTicket;
-    return Step{std::move(answer), std::nullopt};
+    return Step{std::move(reply), std::nullopt};
   }
 
   Result<Step> Offer() {
@@ -113,7 +113,7 @@ class KerberosExchange final : public SaslExchange {
     return Step{gss_.TakeBytes(out), std::nullopt};
   }
 
-  Result<Step> TakeChoice(const Gss::Buffer& in) {
+  Result<Step> AcceptSecurityLayer(const Gss::Buffer& in) {
     Gss::Buffer out;
     const Gss::Code major = gss_.unwrap(&minor_, context_, &in, &out, nullptr, nullptr);
     const std::string choice = gss_.TakeBytes(out);

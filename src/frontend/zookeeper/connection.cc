@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t kOutputFullBytes = 256 << 10;  // no request is taken while so much waits for the client
 constexpr std::size_t kUnreadEventBytesMax = 64 << 20;
-constexpr std::size_t kBufferKeptBytes = 512;
+constexpr std::size_t kRetainedBufferBytes = 512;
 constexpr std::size_t kQueuedMax = 1'024;
 constexpr std::size_t kQueuedReadsMax = 64;            // they are answered however full the output is
 constexpr std::uint64_t kQueuedBytes = 512;            // a request, besides its body
@@ -29,7 +29,7 @@ constexpr std::array<std::string_view, 5> kListingWords = {"cons", "dump", "stat
 
 void Empty(std::string* buffer) {
   buffer->clear();
-  if (buffer->capacity() > kBufferKeptBytes) buffer->shrink_to_fit();
+  if (buffer->capacity() > kRetainedBufferBytes) buffer->shrink_to_fit();
 }
 
 }  // namespace
@@ -41,10 +41,10 @@ Connection::Connection(Service& service, ConnectionId id, std::string peer, std:
       peer_(std::move(peer)),
       address_(std::move(address)),
       wake_(std::move(wake)),
-      heard_ns_(service.context_.clock.MonotonicNs()),
+      last_activity_ns_(service.context_.clock.MonotonicNs()),
       identity_(service.options_) {
   identity_.Add({"ip", address_});
-  traffic_.opened_ns = heard_ns_;
+  traffic_.opened_ns = last_activity_ns_;
 }
 
 // ---- requests
@@ -53,27 +53,27 @@ void Connection::Receive(std::string_view bytes) {
   if (closed() || (bytes.empty() && !stalled_)) return;
   service_.traffic_.bytes_received += bytes.size();
   if (input_.empty()) {
-    input_ = bytes.substr(TakeFrames(bytes));
+    input_ = bytes.substr(ProcessFrames(bytes));
   } else {
-    input_.erase(0, TakeFrames(input_.append(bytes)));
+    input_.erase(0, ProcessFrames(input_.append(bytes)));
   }
   if (input_.empty() || closed()) Empty(&input_);
   CountBuffers();
-  service_.KeepWithinMemory();
+  service_.EnforceMemoryLimits();
 }
 
 // How many of the bytes it is done with.
-std::size_t Connection::TakeFrames(std::string_view bytes) {
+std::size_t Connection::ProcessFrames(std::string_view bytes) {
   std::string_view rest = bytes;
   stalled_ = false;
   while (rest.size() >= kLengthBytes && !closed()) {
     const auto length = static_cast<std::uint32_t>(JuteReader(rest).Int());
     if (length > service_.options_.request_bytes_max) {
-      stalled_ = !TakeWord(rest);
+      stalled_ = !HandleFourLetterWord(rest);
       break;
     }
     if (rest.size() < kLengthBytes + length) break;
-    stalled_ = !TakeFrame(rest.substr(kLengthBytes, length));
+    stalled_ = !HandleFrame(rest.substr(kLengthBytes, length));
     if (stalled_) break;
     rest.remove_prefix(kLengthBytes + length);
     ++traffic_.received;
@@ -82,40 +82,40 @@ std::size_t Connection::TakeFrames(std::string_view bytes) {
   return bytes.size() - rest.size();
 }
 
-bool Connection::TakeWord(std::string_view sent) {
-  const auto& answer_word = service_.hooks_.answer_word;
-  const bool expected = state_ == State::kNew && answer_word;
+bool Connection::HandleFourLetterWord(std::string_view sent) {
+  const auto& handler = service_.hooks_.handle_four_letter_word;
+  const bool expected = state_ == State::kNew && handler;
   const bool lists = std::ranges::count(kListingWords, sent.substr(0, kLengthBytes)) > 0;
   if (expected && lists && (awaits_turn_ || !service_.reads_.MayBuild())) return WaitForTurn();
-  const std::optional<std::string> answer = expected ? answer_word(sent) : std::nullopt;
+  const std::optional<std::string> answer = expected ? handler(sent) : std::nullopt;
   if (answer) output_ += *answer;
   if (answer && lists) service_.reads_.OnBuilt(answer->size());
   Close(answer ? "" : "it sent no frame of ZooKeeper's, or one larger than jute.maxbuffer");
   return true;
 }
 
-bool Connection::TakeFrame(std::string_view frame) {
+bool Connection::HandleFrame(std::string_view frame) {
   if (state_ == State::kWaiting || awaits_turn_ || output().size() >= kOutputFullBytes) return false;
-  heard_ns_ = service_.context_.clock.MonotonicNs();
+  last_activity_ns_ = service_.context_.clock.MonotonicNs();
   if (state_ == State::kNew) {
-    TakeHello(frame);
+    HandleConnect(frame);
     return true;
   }
   if (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty()) Touch();
   JuteReader in(frame);
-  const Request request{in.Int(), static_cast<Op>(in.Int()), heard_ns_};
+  const Request request{in.Int(), static_cast<Op>(in.Int()), last_activity_ns_};
   const bool offered = request.op < Op::kFilteredList || service_.options_.clickhouse_operations;
   if (offered && identity_.Suffices()) {
-    if (IsRead(request.op)) return TakeRead(request, in.rest());
-    if (IsWrite(request.op)) return TakeWrite(request, in.rest());
+    if (IsRead(request.op)) return HandleRead(request, in.rest());
+    if (IsWrite(request.op)) return HandleWrite(request, in.rest());
   }
   if (!queue_.empty()) return false;
-  in.ok() ? TakeAlone(request, in.rest()) : Close("it sent a request without a header");
+  in.ok() ? HandleExclusiveRequest(request, in.rest()) : Close("it sent a request without a header");
   return true;
 }
 
-bool Connection::TakeRead(const Request& request, std::string_view body) {
-  if (queue_.empty() || QUORATE_BUG(zk_read_overtakes_write)) return AnswerOrWait(request, body);
+bool Connection::HandleRead(const Request& request, std::string_view body) {
+  if (queue_.empty() || QUORATE_BUG(zk_read_overtakes_write)) return ServeReadOrWait(request, body);
   if (queued_reads_ == kQueuedReadsMax || !HasQueueCapacity()) return false;
   if (!long_read_queued_)
     long_read_queued_ = large_write_queued_ ? ReadsData(request.op) : IsLongRead(read_context(), request.op, body);
@@ -123,7 +123,7 @@ bool Connection::TakeRead(const Request& request, std::string_view body) {
   return true;
 }
 
-bool Connection::TakeWrite(const Request& request, std::string_view body) {
+bool Connection::HandleWrite(const Request& request, std::string_view body) {
   if (long_read_queued_ || !HasQueueCapacity()) return false;
   std::optional<ParsedWrite> write = ParseWrite(request.op, body, identity_, service_.options_);
   if (!write || read_only_) {
@@ -131,8 +131,8 @@ bool Connection::TakeWrite(const Request& request, std::string_view body) {
     return queue_.empty();
   }
   std::uint64_t bytes = std::max(body.size(), coord::AddsBytes(write->command));
-  for (const coord::AclId& shown : write->command.caller.ids) bytes += shown.id.size();
-  large_write_queued_ = large_write_queued_ || bytes > kShortAnswerBytes;
+  for (const coord::AclId& acl_id : write->command.caller.ids) bytes += acl_id.id.size();
+  large_write_queued_ = large_write_queued_ || bytes > kShortResponseBytes;
   Propose({.request = request, .bytes = bytes, .parts = std::move(write->parts)}, std::move(write->command));
   return true;
 }
@@ -183,19 +183,19 @@ void Connection::OnExecuted(std::uint64_t sequence, const coord::CommandOutcome&
   if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) written = &full;
   if (write.request.op == Op::kCloseSession && outcome.status.ok()) return ReplyAndClose(write.request, Code::kOk);
   if (written == nullptr) return Close("a write failed: " + outcome.status.message());
-  Reply(write.request, [&](JuteWriter* out) { return AnswerWrite(write.request.op, write.parts, *written, out); });
-  AnswerQueuedReads();
+  Reply(write.request, [&](JuteWriter* out) { return EncodeWriteResponse(write.request.op, write.parts, *written, out); });
+  ServeQueuedReads();
 }
 
-void Connection::AnswerQueuedReads() {
+void Connection::ServeQueuedReads() {
   while (!queue_.empty() && queue_.front().sequence == 0) {
     const bool write_follows = queued_reads_ < queue_.size();
-    if (write_follows && output().size() > service_.options_.answer_bytes_max)
+    if (write_follows && output().size() > service_.options_.response_bytes_max)
       return Close("it asks for more than it reads");
     Queued read = Dequeue();
     if (write_follows) {
-      Answer(read.request, read.body, /*may_be_long=*/true);
-    } else if (output().size() >= kOutputFullBytes || !AnswerOrWait(read.request, read.body)) {
+      ServeRead(read.request, read.body, /*may_be_long=*/true);
+    } else if (output().size() >= kOutputFullBytes || !ServeReadOrWait(read.request, read.body)) {
       return ReturnReadsToInput(std::move(read));
     }
   }
@@ -219,8 +219,8 @@ void Connection::ReturnReadsToInput(Queued first) {
   CountBuffers();
 }
 
-bool Connection::AnswerOrWait(const Request& request, std::string_view body) {
-  return Answer(request, body, service_.reads_.MayBuild()) || WaitForTurn();
+bool Connection::ServeReadOrWait(const Request& request, std::string_view body) {
+  return ServeRead(request, body, service_.reads_.MayBuild()) || WaitForTurn();
 }
 
 bool Connection::WaitForTurn() {
@@ -238,7 +238,7 @@ ReadContext Connection::read_context() {
   return {service_.options_, service_.context_.feed.tree(), service_.watches_, id_, session_, identity_};
 }
 
-bool Connection::Answer(const Request& request, std::string_view body, bool may_be_long) {
+bool Connection::ServeRead(const Request& request, std::string_view body, bool may_be_long) {
   if (request.op == Op::kSetWatches || request.op == Op::kSetWatches2) {
     std::vector<coord::ZnodeEvent> missed;
     const Code code = RestoreWatches(read_context(), request.op, body, &missed);
@@ -248,14 +248,14 @@ bool Connection::Answer(const Request& request, std::string_view body, bool may_
     JuteWriter out(&output_);
     const std::size_t frame = BeginReply(request);
     std::size_t work = 0;
-    const std::optional<Code> code = AnswerRead(read_context(), request.op, body, may_be_long, &out, &work);
+    const std::optional<Code> code = ExecuteRead(read_context(), request.op, body, may_be_long, &out, &work);
     if (!code) {
       out.CutTo(frame);
       if (output_.empty()) Empty(&output_);
       CountBuffers();
       return false;
     }
-    if (work > kShortAnswerBytes) service_.reads_.OnBuilt(work);
+    if (work > kShortResponseBytes) service_.reads_.OnBuilt(work);
     EndReply(request, frame, *code);
   }
   const Watches& watches = service_.watches_;
@@ -296,12 +296,12 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
   }
   traffic_.op = request.op;
   if (request.xid >= 0) traffic_.xid = request.xid;
-  traffic_.answered_ns = service_.context_.clock.MonotonicNs();
+  traffic_.last_response_ns = service_.context_.clock.MonotonicNs();
   PortTraffic& all = service_.traffic_;
   for (Spread* times : {&traffic_.latency_ns, &all.latency_ns, IsWrite(request.op) ? &all.write_ns : &all.read_ns}) {
-    times->Add(traffic_.answered_ns - request.came_ns);
+    times->Add(traffic_.last_response_ns - request.came_ns);
   }
-  all.answer_bytes.Add(output_.size() - frame - kLengthBytes);
+  all.response_bytes.Add(output_.size() - frame - kLengthBytes);
   // The buffer grows by doubling, and all of it counts against the port's memory.
   if (output_.capacity() - output_.size() > kSpareOutputBytesMax &&
       (output_.size() < kOutputFullBytes || output_.size() - frame > kSpareOutputBytesMax))
@@ -325,7 +325,7 @@ void Connection::Sent(std::size_t bytes) {
   if (sent_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
   if (output_.empty()) Empty(&output_);
   CountBuffers();
-  if (closed()) heard_ns_ = service_.context_.clock.MonotonicNs();
+  if (closed()) last_activity_ns_ = service_.context_.clock.MonotonicNs();
   if (!stalled_) return;
   KeepAlive();
   wake_();
@@ -333,7 +333,7 @@ void Connection::Sent(std::size_t bytes) {
 
 void Connection::KeepAlive() {
   if (closed()) return;
-  heard_ns_ = service_.context_.clock.MonotonicNs();
+  last_activity_ns_ = service_.context_.clock.MonotonicNs();
   Touch();
 }
 
@@ -352,7 +352,7 @@ void Connection::Close(std::string_view why) {
   if (!why.empty()) service_.Complain(peer_, why);
   state_ = State::kClosed;
   stalled_ = false;
-  heard_ns_ = service_.context_.clock.MonotonicNs();
+  last_activity_ns_ = service_.context_.clock.MonotonicNs();
   while (!queue_.empty()) Dequeue();
   if (!QUORATE_BUG(zk_watches_outlive_connection)) service_.watches_.data.RemoveAll(id_);
   service_.watches_.children.RemoveAll(id_);
@@ -374,7 +374,7 @@ void Connection::Drop() {
 }
 
 bool Connection::IsOverdue(std::uint64_t now_ns) const {
-  return !attached_ && now_ns > heard_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kUnattachedTimeoutNs);
+  return !attached_ && now_ns > last_activity_ns_ + (state_ == State::kOpen ? timeout_ms_ * 1'000'000 : kUnattachedTimeoutNs);
 }
 
 }  // namespace quorate::frontend::zookeeper

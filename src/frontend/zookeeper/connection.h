@@ -92,21 +92,21 @@ class Connection : public std::enable_shared_from_this<Connection> {
   };
 
   // connection.cc: frames, and the pipeline. False: the frame has to wait.
-  std::size_t TakeFrames(std::string_view bytes);
-  bool TakeWord(std::string_view sent);
-  bool TakeFrame(std::string_view frame);
-  bool TakeRead(const Request& request, std::string_view body);
-  bool TakeWrite(const Request& request, std::string_view body);
+  std::size_t ProcessFrames(std::string_view bytes);
+  bool HandleFourLetterWord(std::string_view sent);
+  bool HandleFrame(std::string_view frame);
+  bool HandleRead(const Request& request, std::string_view body);
+  bool HandleWrite(const Request& request, std::string_view body);
   bool HasQueueCapacity();
   void Enqueue(Queued queued);
   Queued Dequeue();
   void Propose(Queued queued, coord::CommandBody body);
-  void AnswerQueuedReads();
+  void ServeQueuedReads();
   void ReturnReadsToInput(Queued first);
-  bool AnswerOrWait(const Request& request, std::string_view body);
+  bool ServeReadOrWait(const Request& request, std::string_view body);
   bool WaitForTurn();  // always false
   // False: the answer is long, and nothing was done.
-  bool Answer(const Request& request, std::string_view body, bool may_be_long);
+  bool ServeRead(const Request& request, std::string_view body, bool may_be_long);
   ReadContext read_context();
   // body(out) writes it, and gives the code.
   template <class Body>
@@ -122,15 +122,15 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void CountBuffers();
 
   // connection_session.cc: the handshake, and what is about the connection itself.
-  void TakeHello(std::string_view frame);
+  void HandleConnect(std::string_view frame);
   void Greet(const Hello& hello, bool current);
   void OnAttached(const Hello& hello, const Result<coord::CommandOutcome>& outcome);
   void Welcome(const Hello& hello);
-  void TellExpired(const Hello& hello);
+  void SendSessionExpired(const Hello& hello);
   void Touch();
-  void TakeAlone(const Request& request, std::string_view body);
+  void HandleExclusiveRequest(const Request& request, std::string_view body);
   void Authenticate(const Request& request, JuteReader in);
-  void TakeSasl(const Request& request, JuteReader in);
+  void HandleSasl(const Request& request, JuteReader in);
   void Sync(const Request& request, JuteReader in);
   void Reconfigure(const Request& request, JuteReader in);
   void ReplyAndClose(const Request& request, Code code);
@@ -152,7 +152,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   SessionId session_;
   std::uint64_t timeout_ms_ = 0;
   std::uint64_t sequence_ = 0;    // of the last write that was proposed
-  std::uint64_t heard_ns_ = 0;    // last; of a closed one: since when
+  std::uint64_t last_activity_ns_ = 0;    // last; of a closed one: since when
   std::uint64_t renewal_ns_ = 0;  // what is heard before this is covered by a renewal that is yet to leave
   Identity identity_;
   std::unique_ptr<SaslExchange> sasl_;

@@ -19,10 +19,10 @@ constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kRenewalsOfTimeout = 8;
 constexpr std::uint64_t kRenewalGapMaxNs = 1'000'000'000;
 
-bool HasPassword(const coord::ZnodeTree& tree, SessionId session, std::string_view shown) {
+bool HasPassword(const coord::ZnodeTree& tree, SessionId session, std::string_view password) {
   const auto found = tree.sessions().find(session);
-  return found != tree.sessions().end() && found->second.size() == shown.size() &&
-         CRYPTO_memcmp(found->second.data(), shown.data(), shown.size()) == 0;
+  return found != tree.sessions().end() && found->second.size() == password.size() &&
+         CRYPTO_memcmp(found->second.data(), password.data(), password.size()) == 0;
 }
 
 }  // namespace
@@ -39,7 +39,7 @@ auto Connection::Await(Then then) {
 
 // ---- the handshake
 
-void Connection::TakeHello(std::string_view frame) {
+void Connection::HandleConnect(std::string_view frame) {
   service_.FindMode();
   const Options& options = service_.options_;
   JuteReader in(frame);
@@ -64,11 +64,11 @@ void Connection::Greet(const Hello& hello, bool current) {
   const bool behind = hello.seen > context.feed.revision();
   if (QUORATE_BUG(zk_member_behind_serves) && behind && context.feed.LastSequence(session_)) return Welcome(hello);
   if (QUORATE_BUG(zk_member_behind_says_expired) && session_ && !context.feed.LastSequence(session_))
-    return TellExpired(hello);
+    return SendSessionExpired(hello);
   if (QUORATE_BUG(zk_expired_session_replaced) && current && !context.feed.LastSequence(session_)) session_ = {};
   if (behind || (session_ && !HasPassword(context.feed.tree(), session_, hello.password))) {
     if (read_only_ || context.feed.tree().importing()) return Close();
-    if (current) return behind ? Close("it has seen a higher zxid than this cluster has") : TellExpired(hello);
+    if (current) return behind ? Close("it has seen a higher zxid than this cluster has") : SendSessionExpired(hello);
     return context.backend.ReadBarrier(
         {}, Await([this, hello](const Status& passed) { passed.ok() ? Greet(hello, true) : Close(); }));
   }
@@ -98,7 +98,7 @@ void Connection::Greet(const Hello& hello, bool current) {
 
 void Connection::OnAttached(const Hello& hello, const Result<coord::CommandOutcome>& outcome) {
   const Status status = outcome.ok() ? outcome->status : outcome.status();
-  if (coord::ReasonOf(status) == coord::Reason::kSessionNotFound) return TellExpired(hello);
+  if (coord::ReasonOf(status) == coord::Reason::kSessionNotFound) return SendSessionExpired(hello);
   if (coord::ReasonOf(status) == coord::Reason::kNotCapable) {
     return Close("the cluster's feature level is too low for znodes: see quorate upgrade check");
   }
@@ -118,7 +118,7 @@ void Connection::Welcome(const Hello& hello) {
   EndFrame(frame);
 }
 
-void Connection::TellExpired(const Hello& hello) {
+void Connection::SendSessionExpired(const Hello& hello) {
   session_ = {};
   timeout_ms_ = 0;
   Welcome({0, std::string(kPasswordBytes, '\0'), hello.read_only});
@@ -127,18 +127,18 @@ void Connection::TellExpired(const Hello& hello) {
 
 // Clients ping after a third of their time-out. If the renewal takes another third, one is left to go elsewhere.
 void Connection::Touch() {
-  if (!attached_ || heard_ns_ < renewal_ns_) return;
+  if (!attached_ || last_activity_ns_ < renewal_ns_) return;
   const std::uint64_t timeout_ns = timeout_ms_ * kNsPerMs;
-  renewal_ns_ = std::max(heard_ns_, renewal_ns_ + std::min(timeout_ns / kRenewalsOfTimeout, kRenewalGapMaxNs));
+  renewal_ns_ = std::max(last_activity_ns_, renewal_ns_ + std::min(timeout_ns / kRenewalsOfTimeout, kRenewalGapMaxNs));
   service_.renewals_.Add(renewal_ns_, {session_, id_, renewal_ns_ + timeout_ns / 3});
 }
 
 // ---- requests that stand alone
 
-void Connection::TakeAlone(const Request& request, std::string_view body) {
+void Connection::HandleExclusiveRequest(const Request& request, std::string_view body) {
   const JuteReader in(body);
   if (request.op == Op::kAuth) return Authenticate(request, in);
-  if (request.op == Op::kSasl) return TakeSasl(request, in);
+  if (request.op == Op::kSasl) return HandleSasl(request, in);
   if (!identity_.Suffices()) return ReplyAndClose(request, Code::kAuthRequired);
   switch (request.op) {
     case Op::kSync:
@@ -170,11 +170,11 @@ void Connection::Authenticate(const Request& request, JuteReader in) {
 }
 
 // A server without SASL answers with no token, and the client goes on without.
-void Connection::TakeSasl(const Request& request, JuteReader in) {
+void Connection::HandleSasl(const Request& request, JuteReader in) {
   const std::string_view token = in.Buffer().value_or("");
   if (!in.ok()) return Close("its credentials cannot be read");
   if (sasl_ == nullptr && service_.hooks_.begin_sasl) sasl_ = service_.hooks_.begin_sasl();
-  const Result<SaslExchange::Step> step = sasl_ == nullptr ? SaslExchange::Step() : sasl_->Take(token);
+  const Result<SaslExchange::Step> step = sasl_ == nullptr ? SaslExchange::Step() : sasl_->ProcessToken(token);
   if (!step.ok() || (step->user && !identity_.Add({"sasl", step->user.value_or("")}))) {
     service_.Complain(peer_, "SASL failed: " + step.status().message());
     const bool required = std::ranges::count(service_.options_.required_schemes, "sasl") > 0;
@@ -189,7 +189,7 @@ void Connection::TakeSasl(const Request& request, JuteReader in) {
 void Connection::Sync(const Request& request, JuteReader in) {
   const std::optional<std::string> path(in.Buffer());
   if (!in.ok()) return Reply(request, Code::kMarshalling);
-  auto answer = Await([this, request, path](const Status& passed) {
+  auto send_reply = Await([this, request, path](const Status& passed) {
     if (!passed.ok()) return Close("a sync failed: " + passed.message());
     Reply(request, [&](JuteWriter* out) {
       out->Buffer(path);
@@ -198,8 +198,8 @@ void Connection::Sync(const Request& request, JuteReader in) {
   });
   coord::Backend& backend = service_.context_.backend;
   if (QUORATE_BUG(zk_sync_without_quorum) && backend.cluster().leader == backend.cluster().self)
-    return answer(Status());
-  backend.ReadBarrier({}, std::move(answer));
+    return send_reply(Status());
+  backend.ReadBarrier({}, std::move(send_reply));
 }
 
 void Connection::Reconfigure(const Request& request, JuteReader in) {
@@ -207,10 +207,10 @@ void Connection::Reconfigure(const Request& request, JuteReader in) {
   const coord::ZnodeTree& tree = service_.context_.feed.tree();
   const std::optional<coord::Znode> config = tree.Find(coord::kConfigZnode);
   const bool allowed = config && tree.AclOf(*config)->Allows(identity_.caller(), coord::AclEntry::kWrite);
-  Reconfiguration asked{Text(in.Buffer()), Text(in.Buffer()), Text(in.Buffer()), in.Long(), allowed};
+  Reconfiguration reconfig{Text(in.Buffer()), Text(in.Buffer()), Text(in.Buffer()), in.Long(), allowed};
   if (!in.ok()) return Reply(request, Code::kMarshalling);
   if (!service_.hooks_.reconfigure) return Reply(request, Code::kReconfigDisabled);
-  service_.hooks_.reconfigure(std::move(asked), Await([this, request](std::optional<Code> code) {
+  service_.hooks_.reconfigure(std::move(reconfig), Await([this, request](std::optional<Code> code) {
                                 if (!code) return Close("the outcome of its reconfig is unknown");
                                 const coord::ZnodeTree& now = service_.context_.feed.tree();
                                 const coord::Znode node = now.Find(coord::kConfigZnode).value_or(coord::Znode());

@@ -88,13 +88,13 @@ std::vector<coord::AclId> Identity::MeantBy(const coord::AclId& named) const {
   return proven;
 }
 
-std::optional<coord::Acl> Identity::Resolve(const coord::Acl& asked, std::int64_t* bytes_left) const {
-  if (asked.empty()) return std::nullopt;
+std::optional<coord::Acl> Identity::Resolve(const coord::Acl& requested, std::int64_t* bytes_left) const {
+  if (requested.empty()) return std::nullopt;
   coord::Acl acl;
-  if (asked.size() == 1 && asked[0].permissions == coord::AclEntry::kAll && IsAnyone(asked[0].who)) return acl;
+  if (requested.size() == 1 && requested[0].permissions == coord::AclEntry::kAll && IsAnyone(requested[0].who)) return acl;
   if (*bytes_left < 0) return std::nullopt;
   std::set<coord::AclEntry> seen;
-  for (const coord::AclEntry& entry : asked) {
+  for (const coord::AclEntry& entry : requested) {
     if (!seen.insert(entry).second) continue;
     std::vector<coord::AclId> meant = MeantBy(entry.who);
     if (meant.empty()) return std::nullopt;

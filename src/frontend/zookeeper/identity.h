@@ -23,7 +23,7 @@ class Identity {
 
   // As it is stored: without duplicates, and with who this is in place of `auth`. Nothing: it is invalid, or needs
   // more than `*bytes_left`, which it is taken from.
-  std::optional<coord::Acl> Resolve(const coord::Acl& asked, std::int64_t* bytes_left) const;
+  std::optional<coord::Acl> Resolve(const coord::Acl& requested, std::int64_t* bytes_left) const;
   void Describe(JuteWriter* out) const;  // whoAmI's answer
   const coord::ZnodeCaller& caller() const { return caller_; }
 

@@ -166,11 +166,11 @@ TEST(ZooKeeperCostTest, AnEventDoesNotVisitThePlainWatchesOfItsAncestors) {
     WatchTable table;
     table.Add("/", 0, WatchMode::kRecursive);
     for (ConnectionId id = 1; id <= n; ++id) table.Add("/a", id, WatchMode::kOnce);
-    std::vector<ConnectionId> told;
+    std::vector<ConnectionId> notified;
     const Cost cost = MeasureCost([&] {
-      for (int i = 0; i < 200; ++i) table.Fire("/a/b", /*tell_recursive=*/true, &told);
+      for (int i = 0; i < 200; ++i) table.Fire("/a/b", /*tell_recursive=*/true, &notified);
     });
-    EXPECT_EQ(told, std::vector<ConnectionId>(200, 0));
+    EXPECT_EQ(notified, std::vector<ConnectionId>(200, 0));
     return cost;
   }));
 }
@@ -230,7 +230,7 @@ std::string RepeatedReadsFrame(std::size_t count) {
 
 TEST(ZooKeeperCostTest, AMultiReadAboveTheAnswerLimitIsRefusedWithoutBuildingItsAnswer) {
   Options options = LoadOptions();
-  options.answer_bytes_max = 32 << 20;
+  options.response_bytes_max = 32 << 20;
   LoadedPort port(5'000, options);
   port.Write(MultiFrame(1, [](std::size_t, JuteWriter& out) {
     out.PartOfMulti(Op::kSetData).Buffer("/a").Buffer(std::string(50'000, 'v')).Int(-1);

@@ -33,7 +33,7 @@ struct Options {
   std::vector<coord::AclId> super_users;
 
   std::uint64_t request_bytes_max = 0xfffff;
-  std::uint64_t answer_bytes_max = 256 << 20;
+  std::uint64_t response_bytes_max = 256 << 20;
   std::uint64_t buffered_bytes_max = 512 << 20;  // of all connections, in both directions; who holds most is closed
   std::uint64_t watch_bytes_max = 1 << 30;       // the same
   std::uint64_t writing_bytes_max = 8 << 20;     // of all writes under way; further ones wait
@@ -53,7 +53,7 @@ class SaslExchange {
     std::optional<std::string> user;   // it is over, and this is who it is
   };
   virtual ~SaslExchange() = default;
-  virtual Result<Step> Take(std::string_view token) = 0;
+  virtual Result<Step> ProcessToken(std::string_view token) = 0;
 };
 
 struct Reconfiguration {
@@ -64,7 +64,7 @@ struct Reconfiguration {
 
 struct Hooks {
   // Of all that a connection has sent, if that begins with no length. Nothing: it is no four-letter word.
-  std::function<std::optional<std::string>(std::string_view sent)> answer_word;
+  std::function<std::optional<std::string>(std::string_view sent)> handle_four_letter_word;
   std::function<std::unique_ptr<SaslExchange>()> begin_sasl;
   // `done` once this member's /zookeeper/config says so; with nothing if the outcome is unknown.
   std::function<void(Reconfiguration, std::function<void(std::optional<coord::ZnodeCode>)> done)> reconfigure;

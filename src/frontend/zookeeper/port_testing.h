@@ -51,11 +51,11 @@ struct TestClient {
 
   // All that is answered.
   std::string Exchange(std::string_view bytes) {
-    std::string answers;
+    std::string responses;
     for (connection->Receive(bytes);; connection->Proceed()) {
       port.executor.RunDue();
-      if (connection->output().empty()) return answers;
-      answers += connection->output();
+      if (connection->output().empty()) return responses;
+      responses += connection->output();
       connection->Sent(connection->output().size());
     }
   }

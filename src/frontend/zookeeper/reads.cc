@@ -42,7 +42,7 @@ class Reading {
         work_max_(work_max),
         mode_(mode) {}
 
-  Code Answer(Op op) {
+  Code Execute(Op op) {
     const Code code = Run(op);
     return failed() ? Code::kMarshalling : code;
   }
@@ -275,7 +275,7 @@ std::size_t MeasureRead(const ReadContext& context, Op op, std::string_view body
   std::string discarded;
   JuteWriter out(&discarded);
   Reading reading(context, body, &out, work_max, Reading::Mode::kMeasure);
-  reading.Answer(op);
+  reading.Execute(op);
   return reading.work();
 }
 
@@ -310,9 +310,9 @@ bool ReadsData(Op op) {
          op == Op::kFilteredList || op == Op::kGetEphemerals || op == Op::kMultiRead;
 }
 
-std::optional<Code> AnswerRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
+std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_view body, bool may_be_long, JuteWriter* out,
                                std::size_t* work) {
-  const std::size_t work_max = may_be_long ? context.options.answer_bytes_max : kShortAnswerBytes;
+  const std::size_t work_max = may_be_long ? context.options.response_bytes_max : kShortResponseBytes;
   if (may_be_long && op == Op::kMultiRead) {
     // A small request can ask for a huge answer. Refuse it before building any of it, or else allocate it once.
     const std::size_t bytes = MeasureRead(context, op, body, work_max);
@@ -323,13 +323,13 @@ std::optional<Code> AnswerRead(const ReadContext& context, Op op, std::string_vi
     out->Reserve(bytes);
   }
   Reading reading(context, body, out, work_max, Reading::Mode::kAnswer);
-  const Code code = reading.Answer(op);
+  const Code code = reading.Execute(op);
   *work += reading.work();
-  return may_be_long || reading.work() <= kShortAnswerBytes ? std::optional(code) : std::nullopt;
+  return may_be_long || reading.work() <= kShortResponseBytes ? std::optional(code) : std::nullopt;
 }
 
 bool IsLongRead(const ReadContext& context, Op op, std::string_view body) {
-  return ReadsData(op) && MeasureRead(context, op, body, kShortAnswerBytes) > kShortAnswerBytes;
+  return ReadsData(op) && MeasureRead(context, op, body, kShortResponseBytes) > kShortResponseBytes;
 }
 
 Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed) {

@@ -14,7 +14,7 @@ constexpr std::uint64_t kServiceTickNs = 100'000'000;
 constexpr std::uint64_t kTicksOfSweep = 20;
 constexpr int kComplaintsOfSweep = 4;
 // Long answers wait while a third of the buffers is in use. The rest holds the largest answer, requests and events.
-constexpr std::uint64_t kShareOfLongAnswers = 3;
+constexpr std::uint64_t kLongResponseMemoryDivisor = 3;
 constexpr std::uint64_t kUnreadOutputTicks = 50;
 
 // "10.0.0.1" of "10.0.0.1:4711", and of "[::ffff:10.0.0.1]:4711", as a socket for both families says.
@@ -39,7 +39,7 @@ Service::Service(Options options, Hooks hooks, const Context& context)
                 [this](ConnectionId id) {
                   if (const auto connection = Find(id)) connection->Close("its session could not be renewed in time");
                 }),
-      reads_(context.executor, options_.buffered_bytes_max / kShareOfLongAnswers,
+      reads_(context.executor, options_.buffered_bytes_max / kLongResponseMemoryDivisor,
              [this](ConnectionId id) {
                if (const auto connection = Find(id)) connection->ResumeReading();
              }),
@@ -88,17 +88,17 @@ void Service::CloseAll() {
 
 void Service::OnEvent(const coord::ZnodeEvent& event) {
   using Type = coord::ZnodeEvent::Type;
-  std::vector<ConnectionId> told;
-  if (event.type != Type::kChildrenChanged) watches_.data.Fire(event.path, true, &told);
+  std::vector<ConnectionId> watchers;
+  if (event.type != Type::kChildrenChanged) watches_.data.Fire(event.path, true, &watchers);
   if (event.type == Type::kChildrenChanged || event.type == Type::kDeleted) {
     watches_.children.Fire(event.path, event.type == Type::kDeleted || QUORATE_BUG(zk_recursive_watch_told_of_children),
-                           &told);
+                           &watchers);
   }
-  std::sort(told.begin(), told.end());
-  told.erase(std::unique(told.begin(), told.end()), told.end());
-  for (const ConnectionId id : told) {
+  std::sort(watchers.begin(), watchers.end());
+  watchers.erase(std::unique(watchers.begin(), watchers.end()), watchers.end());
+  for (const ConnectionId id : watchers) {
     if (const auto connection = Find(id)) connection->OnEvent(event);
-    KeepWithinMemory();
+    EnforceMemoryLimits();
   }
 }
 
@@ -106,7 +106,7 @@ void Service::OnExecuted(SessionId session, std::uint64_t sequence, const coord:
   const auto found = by_session_.find(session.value);
   if (found == by_session_.end()) return;
   found->second->OnExecuted(sequence, outcome);
-  KeepWithinMemory();
+  EnforceMemoryLimits();
 }
 
 void Service::OnDetached(SessionId session) {
@@ -193,7 +193,7 @@ void Service::DropLargest(Measure measure, const char* why) {
   largest.Drop();
 }
 
-void Service::KeepWithinMemory() {
+void Service::EnforceMemoryLimits() {
   while (buffered_bytes_ > options_.buffered_bytes_max) {
     DropLargest([](const Connection& one) { return one.buffered_bytes(); },
                 "too much waits for clients, and most of it for this one");

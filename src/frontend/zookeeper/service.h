@@ -67,7 +67,7 @@ class Service final : private coord::ZnodeListener {
   bool AdmitSession(SessionId session, const std::string& address);
   void ForgetSessionIfEnded(SessionId session);
   void WriteEnded(std::uint64_t bytes);
-  void KeepWithinMemory();
+  void EnforceMemoryLimits();
   template <class Measure>
   void DropLargest(Measure measure, const char* why);
   void Complain(const std::string& peer, std::string_view why);

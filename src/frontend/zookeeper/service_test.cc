@@ -9,9 +9,9 @@ namespace quorate::frontend::zookeeper {
 namespace {
 
 // "0 event -101 "
-std::string CodesOf(std::string_view answers) {
+std::string CodesOf(std::string_view responses) {
   std::string codes;
-  for (JuteReader frames(answers); !frames.rest().empty();) {
+  for (JuteReader frames(responses); !frames.rest().empty();) {
     JuteReader in(frames.Text());
     const std::int32_t xid = in.Int();
     in.Long();

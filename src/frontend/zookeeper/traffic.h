@@ -29,11 +29,11 @@ struct ConnectionTraffic : Traffic {
   Op op = Op::kCreateSession;
   std::int32_t xid = -1;  // that was a client's own
   Revision zxid = -1;
-  std::uint64_t answered_ns = 0;
+  std::uint64_t last_response_ns = 0;
 };
 
 struct PortTraffic : Traffic {
-  Spread read_ns, write_ns, answer_bytes;
+  Spread read_ns, write_ns, response_bytes;
   std::uint64_t connections = 0, connections_refused = 0, sessions_resumed = 0, auth_failures = 0;
   std::uint64_t bytes_received = 0;
 };

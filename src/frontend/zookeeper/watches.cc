@@ -51,24 +51,24 @@ void WatchTable::RemoveAll(ConnectionId watcher) {
   while (!WatchesOf(watcher).paths.empty()) Remove(*WatchesOf(watcher).paths.rbegin(), watcher);
 }
 
-void WatchTable::Fire(std::string_view path, bool tell_recursive, std::vector<ConnectionId>* told) {
+void WatchTable::Fire(std::string_view path, bool notify_recursive, std::vector<ConnectionId>* notified) {
   std::vector<ConnectionId> over;
   if (const auto watched = by_path_.find(path); watched != by_path_.end()) {
     for (const auto& [watcher, mode] : watched->second) {
-      if (mode != WatchMode::kRecursive) told->push_back(watcher);
+      if (mode != WatchMode::kRecursive) notified->push_back(watcher);
       if (mode == WatchMode::kOnce) over.push_back(watcher);
     }
   }
   // No watched prefix of `rest` is longer than what `rest` shares with the watched path before it. That skips most
   // ancestors of a deep path.
-  for (std::string_view rest = path; tell_recursive && !rest.empty();) {
+  for (std::string_view rest = path; notify_recursive && !rest.empty();) {
     auto before = recursive_.upper_bound(rest);
     if (before == recursive_.begin()) break;
     const auto& [watched, watchers] = *--before;
     const auto shared = static_cast<std::size_t>(std::ranges::mismatch(rest, watched).in1 - rest.begin());
     const bool covers =
         shared == watched.size() && shared > 0 && (shared == path.size() || path[shared] == '/' || watched == "/");
-    if (covers) told->insert(told->end(), watchers.begin(), watchers.end());
+    if (covers) notified->insert(notified->end(), watchers.begin(), watchers.end());
     rest = rest.substr(0, shared == watched.size() && shared > 0 ? shared - 1 : shared);
   }
   for (const ConnectionId watcher : over) Remove(path, watcher);

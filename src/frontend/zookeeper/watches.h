@@ -32,7 +32,7 @@ class WatchTable {
   bool Remove(std::string_view path, ConnectionId watcher);  // false: there was none
   void RemoveAll(ConnectionId watcher);
   // Appends who is to be told of an event at `path`, some perhaps twice, and ends the watches that fire once.
-  void Fire(std::string_view path, bool tell_recursive, std::vector<ConnectionId>* told);
+  void Fire(std::string_view path, bool notify_recursive, std::vector<ConnectionId>* notified);
 
   const ByPath& by_path() const { return by_path_; }
   const WatcherState& WatchesOf(ConnectionId watcher) const;

@@ -160,7 +160,7 @@ std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identi
   return WriteParser(body, who, options).Parse(op);
 }
 
-Code AnswerWrite(Op op, const std::vector<Op>& parts, const coord::ZnodesWritten& written, JuteWriter* out) {
+Code EncodeWriteResponse(Op op, const std::vector<Op>& parts, const coord::ZnodesWritten& written, JuteWriter* out) {
   const std::size_t passed = written.results.size();
   if (op != Op::kMulti) {
     if (passed > 0) WriteResult(op, written.results[0], out);

@@ -23,6 +23,6 @@ struct ParsedWrite {
 std::optional<ParsedWrite> ParseWrite(Op op, std::string_view body, const Identity& who, const Options& options);
 
 // The body of the answer, and the code for its header.
-Code AnswerWrite(Op op, const std::vector<Op>& parts, const coord::ZnodesWritten& written, JuteWriter* out);
+Code EncodeWriteResponse(Op op, const std::vector<Op>& parts, const coord::ZnodesWritten& written, JuteWriter* out);
 
 }  // namespace quorate::frontend::zookeeper

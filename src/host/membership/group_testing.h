@@ -19,7 +19,7 @@ class FakeGroup final : public replica::IdleGroup {
     now.leadership.leader = leader == 0 ? std::nullopt : std::optional(ReplicaId(leader));
     now.leadership.ballot.number = ballot;
   }
-  void Answer(Fate fate) {
+  void CompleteBarriers(Fate fate) {
     for (const auto& done : std::exchange(barriers, {})) done(fate);
   }
   void ReadBarrier(std::uint64_t, std::function<void(Fate)> done) override { barriers.push_back(std::move(done)); }

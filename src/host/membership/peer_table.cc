@@ -12,16 +12,16 @@ constexpr std::uint32_t kTableLevel = 2;  // from this feature level on there is
 
 }  // namespace
 
-PeerTable::PeerTable(ReplicaId self, MemberList told, const replica::Group& group, const coord::Machine& machine,
+PeerTable::PeerTable(ReplicaId self, MemberList startup_members, const replica::Group& group, const coord::Machine& machine,
                      const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks)
     : self_(self),
-      told_(std::move(told)),
+      startup_members_(std::move(startup_members)),
       group_(group),
       machine_(machine),
       catch_up_state_(catch_up_state),
       executor_(executor),
       sinks_(std::move(sinks)) {
-  for (const coord::MemberInfo& member : told_) known_[member.id] = member;
+  for (const coord::MemberInfo& member : startup_members_) known_[member.id] = member;
 }
 
 bool PeerTable::IsDue() const {
@@ -34,15 +34,15 @@ void PeerTable::OnApplied() {
   executor_.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired()) return;
     posted_ = false;
-    if (IsDue()) Follow();
+    if (IsDue()) Sync();
   });
 }
 
-void PeerTable::Follow() {
+void PeerTable::Sync() {
   followed_ = machine_.member_changes();
   followed_membership_ = group_.membership();
-  MemberList table = machine_.feature_level() < kTableLevel ? told_ : machine_.members();
-  if (table.empty()) table = told_;
+  MemberList table = machine_.feature_level() < kTableLevel ? startup_members_ : machine_.members();
+  if (table.empty()) table = startup_members_;
   std::map<ReplicaId, coord::MemberInfo> peers;
   for (const coord::MemberInfo& member : table) {
     known_[member.id] = member;

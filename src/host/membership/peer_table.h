@@ -30,17 +30,17 @@ class PeerTable {
     std::function<Status(const MemberList& members)> file;
   };
   // `told`: who the members are, this one too, as the data directory has it; they count while the table does not say.
-  PeerTable(ReplicaId self, MemberList told, const replica::Group& group, const coord::Machine& machine,
+  PeerTable(ReplicaId self, MemberList startup_members, const replica::Group& group, const coord::Machine& machine,
             const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks);
 
   void OnApplied();  // and when the table has come to the present
 
  private:
   bool IsDue() const;
-  void Follow();
+  void Sync();
 
   const ReplicaId self_;
-  const MemberList told_;
+  const MemberList startup_members_;
   const replica::Group& group_;
   const coord::Machine& machine_;
   const CatchUpState& catch_up_state_;

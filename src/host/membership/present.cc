@@ -21,7 +21,7 @@ bool CatchUpState::now() const {
 }
 
 // What one barrier shows stays true under the next leader; but who was without one for a while has missed something.
-void CatchUpState::Look() {
+void CatchUpState::Poll() {
   const std::optional<Met> leader = Leader();
   if (!leader) passed_.reset();
   if (!leader || asking_ || passed_ == leader) return;

@@ -31,7 +31,7 @@ class CatchUpState {
   // Whether they ever were of the present in this life: they are newer then than what it was told at its start.
   bool once() const { return once_; }
 
-  void Look();                     // about every 100 ms
+  void Poll();                     // about every 100 ms
   void Passed() { once_ = true; }  // a read barrier that somebody else had asked for
 
  private:

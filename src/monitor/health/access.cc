@@ -35,9 +35,9 @@ struct Grant {
 
 Remedy EnableUsersRemedy(const std::string& space) {
   const std::string in = space.empty() ? "" : " --space " + space;
-  return {Say("Enable users in ", space.empty() ? "default" : "each of these spaces",
+  return {Concat("Enable users in ", space.empty() ? "default" : "each of these spaces",
               ", or close the ports that expose it (docs/access.md)"),
-          Say("quorate user add root", in, " && quorate auth enable", in)};
+          Concat("quorate user add root", in, " && quorate auth enable", in)};
 }
 
 // The root of `default` can back up and delete any space. If `default` has no users, anyone is that root.
@@ -50,7 +50,7 @@ Grant GrantOfEtcdApi(const SpaceAccess& space, bool anyone_is_root) {
   if (space.users && anyone_is_root) return GrantOfRoot(space);
   if (space.users) return {"anyone can read health and metrics only; data needs a user", kAllAssets};
   const std::string name = space.is_default ? "" : ShellWord(space.names.empty() ? "" : space.names[0], "SPACE");
-  return {Say("anyone can read and write all keys, set guards, ", space.is_default ? "change members and spaces, " : "",
+  return {Concat("anyone can read and write all keys, set guards, ", space.is_default ? "change members and spaces, " : "",
               "and take a snapshot with all znodes and Consul tokens"),
           0, kAllAssets, EnableUsersRemedy(name)};
 }
@@ -71,7 +71,7 @@ Grant GrantOfConsul(const Port& port, const SpaceAccess& space) {
     return {"anyone can do what the anonymous or default token allows", kConsulData | kConsulTokens};
   }
   const std::string can =
-      Say("anyone can read and write Consul's keys and catalogue", space.is_default ? ", and remove members" : "");
+      Concat("anyone can read and write Consul's keys and catalogue", space.is_default ? ", and remove members" : "");
   const Remedy fix{"Start the members with --consul acl.enabled=true,acl.default_policy=deny"};
   if (port.protection == Port::kAclAllow) return {can + ", but not read tokens", kConsulTokens, kConsulData, fix};
   return {can, 0, kConsulData | kConsulTokens, fix};
@@ -126,18 +126,18 @@ bool HasSameProtection(const SpaceAccess& a, const SpaceAccess& b) {
   return std::tie(a.users, a.znode_acls, a.listeners) == std::tie(b.users, b.znode_acls, b.listeners);
 }
 
-std::string SayFirstNames(std::vector<std::string> names, bool more) {
+std::string FormatFirstNames(std::vector<std::string> names, bool more) {
   if (more || names.size() > kAccessNamesMax) {
     names.resize(std::min(names.size(), kAccessNamesMax));
     names.emplace_back("others");
   }
-  return SayNames(names);
+  return FormatNames(names);
 }
 
-std::string SaySpaces(const SpaceAccess& group) {
+std::string FormatSpaces(const SpaceAccess& group) {
   if (group.is_default) return "space default";
   if (group.names.empty()) return "some spaces";
-  return Say(group.names.size() == 1 && !group.more ? "space " : "spaces ", SayFirstNames(group.names, group.more));
+  return Concat(group.names.size() == 1 && !group.more ? "space " : "spaces ", FormatFirstNames(group.names, group.more));
 }
 
 // One kind of listener, with the members that have it.
@@ -152,11 +152,11 @@ std::vector<GrantedPort> PortsOfGroup(const SpaceAccess& group, const std::vecto
   std::vector<GrantedPort> ports;
   const auto add = [&](std::string_view member, const char* whose, const Port& port, std::optional<Grant> grant) {
     if (!grant) return;
-    const std::string title = Say(whose, port.protocol, " port");
+    const std::string title = Concat(whose, port.protocol, " port");
     auto known = std::ranges::find_if(
         ports, [&](const GrantedPort& one) { return one.title == title && one.grant.text == grant->text; });
     if (known == ports.end()) known = ports.insert(known, {title, {}, *std::move(grant)});
-    const std::string place = Say(member, port.address.empty() ? "" : " at ", port.address);
+    const std::string place = Concat(member, port.address.empty() ? "" : " at ", port.address);
     if (std::ranges::count(known->places, place) == 0) known->places.push_back(place);
   };
   for (const MemberAccess& member : members) {
@@ -191,7 +191,7 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
   std::vector<std::string> exposing, protecting;
   for (const GrantedPort& port : ports) {
     const Grant& grant = port.grant;
-    finding.details.push_back(Say(port.title, " (", SayFirstNames(port.places, false), "): ", grant.text));
+    finding.details.push_back(Concat(port.title, " (", FormatFirstNames(port.places, false), "): ", grant.text));
     if ((grant.protects & all_exposed & ~grant.exposes) != 0) AddOnce(port.title, &protecting);
     if ((grant.exposes & all_protected) == 0) continue;
     AddOnce(port.title, &exposing);
@@ -202,10 +202,10 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
   if (!exposing.empty()) {
     finding.severity = Severity::kWarning;
     if (protecting.empty()) protecting.emplace_back("the login of its users");
-    state = Say(SayNames(exposing), exposing.size() == 1 ? " exposes" : " expose", " what ", SayNames(protecting),
+    state = Concat(FormatNames(exposing), exposing.size() == 1 ? " exposes" : " expose", " what ", FormatNames(protecting),
                 protecting.size() == 1 ? " protects" : " protect");
   }
-  finding.what = Say(SaySpaces(group), ": ", state);
+  finding.what = Concat(FormatSpaces(group), ": ", state);
   return finding;
 }
 

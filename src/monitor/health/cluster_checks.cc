@@ -17,25 +17,25 @@ constexpr std::int64_t kSettledSeconds = 10;  // a new cluster has its feature l
 
 std::int64_t Greatest(const ClusterHealth& cluster, std::int64_t HealthReport::*field) {
   std::int64_t most = 0;
-  for (const HealthReport& member : cluster.heard()) most = std::max(most, member.*field);
+  for (const HealthReport& member : cluster.reports()) most = std::max(most, member.*field);
   return most;
 }
 
 Remedy CompactRemedy(const HealthReport& of) {
-  return {Say("Forget old revisions (", SayBytes(of.size_bytes - of.in_use_bytes),
+  return {Concat("Forget old revisions (", FormatBytes(of.size_bytes - of.in_use_bytes),
               "); watchers that are behind then read anew"),
-          Say("quorate compact ", of.revision)};
+          Concat("quorate compact ", of.revision)};
 }
 
 void CheckData(const ClusterHealth& cluster, Findings* out) {
   const HealthReport& best = cluster.best();
   std::int64_t quota = 0;  // each member has its own, and the smallest raises the alarm for all
-  for (const HealthReport& member : cluster.heard()) {
+  for (const HealthReport& member : cluster.reports()) {
     if (member.quota_bytes > 0 && (quota == 0 || member.quota_bytes < quota)) quota = member.quota_bytes;
   }
   const auto near = [quota](std::int64_t bytes) { return quota > 0 && 100 * bytes >= kQuotaNearPercent * quota; };
-  const std::string taken =
-      Say("the keyspace has ", SayBytes(best.size_bytes), quota > 0 ? Say(" of ", SayBytes(quota)) : "");
+  const std::string usage =
+      Concat("the keyspace has ", FormatBytes(best.size_bytes), quota > 0 ? Concat(" of ", FormatBytes(quota)) : "");
   std::vector<Remedy> fixes;
   if (near(best.in_use_bytes)) {
     fixes.push_back(
@@ -45,10 +45,10 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
   }
   if (best.alarm_no_space) {
     fixes.push_back({"When there is room, end the alarm", "quorate alarm disarm"});
-    out->push_back({Severity::kCritical, Check::kAlarm, "", Say("the alarm NOSPACE refuses writes: ", taken), fixes});
+    out->push_back({Severity::kCritical, Check::kAlarm, "", Concat("the alarm NOSPACE refuses writes: ", usage), fixes});
   } else if (near(best.size_bytes)) {
     out->push_back(
-        {Severity::kWarning, Check::kQuota, "", Say("the quota is near, at which writes are refused: ", taken), fixes});
+        {Severity::kWarning, Check::kQuota, "", Concat("the quota is near, at which writes are refused: ", usage), fixes});
   }
   if (best.alarm_corrupt) {
     out->push_back({Severity::kCritical,
@@ -66,7 +66,7 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
         {Severity::kWarning,
          Check::kCompaction,
          "",
-         Say("nothing was ever compacted: all ", best.revision, " revisions are kept, and count for the quota"),
+         Concat("nothing was ever compacted: all ", best.revision, " revisions are kept, and count for the quota"),
          {CompactRemedy(best), {"Start every member with --auto-compaction-retention 1h"}}});
   }
 }
@@ -77,30 +77,30 @@ void CheckTransactions(const HealthReport& best, Findings* out) {
       {Severity::kWarning,
        Check::kTransactions,
        "",
-       Say("a database still holds the locks of a transaction that was begun ", SaySeconds(best.in_doubt_seconds),
+       Concat("a database still holds the locks of a transaction that was begun ", FormatSeconds(best.in_doubt_seconds),
            " ago"),
        {{"The status page names the database; docs/transactions.md says what a person may end", "quorate dtx ls"}}});
 }
 
 void CheckRecovery(const ClusterHealth& cluster, Findings* out) {
-  for (const HealthReport& member : cluster.heard()) {
+  for (const HealthReport& member : cluster.reports()) {
     if (member.recovery_problem.empty()) continue;
     out->push_back(
         {Severity::kWarning,
          Check::kTransactions,
          member.name,
-         Say(member.name, " has --databases, but cannot end abandoned transactions: ", member.recovery_problem),
+         Concat(member.name, " has --databases, but cannot end abandoned transactions: ", member.recovery_problem),
          {{"Install quorate-drivers beside quorate, and read the log lines that begin with \"databases:\""}}});
   }
   // Only the members that hold a replica of a space know that space's problems.
   std::set<std::string> problems;
-  for (const HealthReport& member : cluster.heard())
+  for (const HealthReport& member : cluster.reports())
     problems.insert(member.database_problems.begin(), member.database_problems.end());
   for (const std::string& problem : problems) {
     out->push_back({Severity::kWarning,
                     Check::kTransactions,
                     "",
-                    Say("recovery has a problem with the database ", problem),
+                    Concat("recovery has a problem with the database ", problem),
                     {{"Fix the database, or correct the file of --databases and restart the members; until then, "
                       "prepared branches may keep their locks"}}});
   }
@@ -115,8 +115,8 @@ void CheckBackup(const ClusterHealth& cluster, std::int64_t age_max, Findings* o
   out->push_back({Severity::kWarning,
                   Check::kBackup,
                   "",
-                  saved_ms == 0 ? Say("no backup was saved in the ", SaySeconds(age), " that the members remember")
-                                : Say("the last backup was saved ", SaySeconds(age), " ago"),
+                  saved_ms == 0 ? Concat("no backup was saved in the ", FormatSeconds(age), " that the members remember")
+                                : Concat("the last backup was saved ", FormatSeconds(age), " ago"),
                   {BackupRemedy("")}});
 }
 
@@ -124,7 +124,7 @@ void CheckClocks(const ClusterHealth& cluster, Findings* out) {
   std::set<std::string> ahead;
   std::set<std::string> behind;
   std::int64_t most_ms = 0;
-  for (const HealthReport& member : cluster.heard()) {
+  for (const HealthReport& member : cluster.reports()) {
     for (const MemberStatus& peer : member.members) {
       if (!peer.reached || peer.clock_ahead_ms < kClocksApartMs) continue;
       ahead.insert(cluster.NameOf(peer.id));
@@ -136,8 +136,8 @@ void CheckClocks(const ClusterHealth& cluster, Findings* out) {
   out->push_back({Severity::kWarning,
                   Check::kClocks,
                   "",
-                  Say("clocks are ", SaySeconds((most_ms + 500) / 1000), " apart: ",
-                      SayNames({ahead.begin(), ahead.end()}), " ahead of ", SayNames({behind.begin(), behind.end()}),
+                  Concat("clocks are ", FormatSeconds((most_ms + 500) / 1000), " apart: ",
+                      FormatNames({ahead.begin(), ahead.end()}), " ahead of ", FormatNames({behind.begin(), behind.end()}),
                       ". Leases do not mind; certificates, JWTs and restores to a moment do"),
                   {{"On each machine", "timedatectl set-ntp true"}}});
 }
@@ -158,18 +158,18 @@ void CheckVersions(const ClusterHealth& cluster, Findings* out) {
   if (who.size() > 1) {
     const std::int64_t seconds = Greatest(cluster, &HealthReport::mixed_seconds);
     std::string list;
-    for (const auto& [version, names] : who) list += Say(list.empty() ? "" : "; ", version, " on ", SayNames(names));
+    for (const auto& [version, names] : who) list += Concat(list.empty() ? "" : "; ", version, " on ", FormatNames(names));
     out->push_back({seconds > kSecondsPerDay ? Severity::kWarning : Severity::kNote,
                     Check::kVersions,
                     "",
-                    Say("versions have been mixed for ", SaySeconds(seconds), ": ", list),
+                    Concat("versions have been mixed for ", FormatSeconds(seconds), ": ", list),
                     {{"Upgrade the rest, one at a time; before each", "quorate upgrade check"}}});
   } else if (level_waits) {
     out->push_back(
         {Severity::kNote,
          Check::kVersions,
          "",
-         Say("every member knows more than feature level ", best.feature_level, ", which the cluster still keeps"),
+         Concat("every member knows more than feature level ", best.feature_level, ", which the cluster still keeps"),
          {{"To see until when you can go back", "quorate upgrade check"},
           {"To go on now, for good", "quorate upgrade finish"}}});
   }
@@ -184,7 +184,7 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
         {Severity::kWarning,
          Check::kEvenVoters,
          "",
-         Say(voters, " voters bear no more losses than ", voters - 1, ", and a split into halves stops both"),
+         Concat(voters, " voters bear no more losses than ", voters - 1, ", and a split into halves stops both"),
          {{"While all are well, add one", "quorate member add NAME --peer HOST:PORT"},
           {"Or remove one", "quorate member remove NAME"}}});
   }
@@ -199,9 +199,9 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
     out->push_back({Severity::kWarning,
                     Check::kOnePlace,
                     "",
-                    Say(SayNames(names), " run on one machine: without it there is no majority"),
+                    Concat(FormatNames(names), " run on one machine: without it there is no majority"),
                     {{"Move them to machines of their own, one at a time",
-                      Say("quorate member replace ", ShellWord(names.back()), " --peer HOST:PORT")}}});
+                      Concat("quorate member replace ", ShellWord(names.back()), " --peer HOST:PORT")}}});
   }
 }
 

@@ -20,11 +20,11 @@ inline constexpr std::int64_t kBackupAgeSeconds = 26 * 3600;  // a day, and time
 class ClusterHealth {
  public:
   // REQUIRES one at least, all of one cluster, one of each member.
-  explicit ClusterHealth(std::vector<HealthReport> heard);
+  explicit ClusterHealth(std::vector<HealthReport> reports);
 
-  const std::vector<HealthReport>& heard() const { return heard_; }
+  const std::vector<HealthReport>& reports() const { return reports_; }
   // Whose word counts for the whole: the leader's, or else that of who has come furthest.
-  const HealthReport& best() const { return heard_.front(); }
+  const HealthReport& best() const { return reports_.front(); }
   const HealthReport* Of(ReplicaId member) const;  // null: it was not heard
   bool Runs(ReplicaId member) const;         // it was heard, or somebody reaches it
   std::string NameOf(ReplicaId member) const;
@@ -34,7 +34,7 @@ class ClusterHealth {
   std::string Summary() const;
 
  private:
-  std::vector<HealthReport> heard_;
+  std::vector<HealthReport> reports_;
 };
 
 // Worst first.

@@ -21,7 +21,7 @@ namespace quorate::server::health {
 
 class Exchange final : public env::TransportListener {
  public:
-  struct Heard {
+  struct PeerState {
     bool linked = false;
     std::optional<HealthReport> report;
     std::uint64_t at_ns = 0;  // of the last contact
@@ -33,8 +33,8 @@ class Exchange final : public env::TransportListener {
            std::function<HealthReport()> own)
       : transport_(transport), group_(group), clock_(clock), own_(std::move(own)) {}
 
-  void TellAll();
-  const std::map<ReplicaId, Heard>& heard() const { return heard_; }
+  void Broadcast();
+  const std::map<ReplicaId, PeerState>& peers() const { return peers_; }
 
   void OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) override;
   void OnLinkDown(ReplicaId peer, LinkId link) override;
@@ -43,13 +43,13 @@ class Exchange final : public env::TransportListener {
 
  private:
   Bytes OwnFrame() const;
-  bool Take(ReplicaId peer, std::string_view frame);
+  bool TryHandleReport(ReplicaId peer, std::string_view frame);
 
   env::Transport& transport_;
   env::TransportListener& group_;
   const env::Clock& clock_;
   const std::function<HealthReport()> own_;
-  std::map<ReplicaId, Heard> heard_;
+  std::map<ReplicaId, PeerState> peers_;
 };
 
 }  // namespace quorate::server::health

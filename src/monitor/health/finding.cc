@@ -37,7 +37,7 @@ std::string_view VerdictOf(const Findings& findings) {
   return worst == Severity::kNote ? "well" : SeverityName(worst);
 }
 
-std::string SayBytes(std::int64_t bytes) {
+std::string FormatBytes(std::int64_t bytes) {
   constexpr std::array kUnits{"B", "KiB", "MiB", "GiB", "TiB"};
   auto amount = static_cast<double>(bytes);
   std::size_t unit = 0;
@@ -47,13 +47,13 @@ std::string SayBytes(std::int64_t bytes) {
   return text;
 }
 
-std::string SaySeconds(std::int64_t seconds) {
-  if (seconds < 120) return Say(seconds, " s");
-  if (seconds < 7200) return Say(seconds / 60, " min");
-  return seconds < 2 * kSecondsPerDay ? Say(seconds / 3600, " h") : Say(seconds / kSecondsPerDay, " days");
+std::string FormatSeconds(std::int64_t seconds) {
+  if (seconds < 120) return Concat(seconds, " s");
+  if (seconds < 7200) return Concat(seconds / 60, " min");
+  return seconds < 2 * kSecondsPerDay ? Concat(seconds / 3600, " h") : Concat(seconds / kSecondsPerDay, " days");
 }
 
-std::string SayNames(const std::vector<std::string>& names) {
+std::string FormatNames(const std::vector<std::string>& names) {
   std::string text;
   for (std::size_t i = 0; i < names.size(); ++i) {
     if (i > 0) text += i + 1 == names.size() ? " and " : ", ";

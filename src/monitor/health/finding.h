@@ -72,15 +72,15 @@ std::string_view VerdictOf(const Findings& findings);
 
 inline constexpr std::int64_t kSecondsPerDay = 86'400;
 
-std::string SayBytes(std::int64_t bytes);                     // "1.5 GiB"
-std::string SaySeconds(std::int64_t seconds);                 // "3 min"
-std::string SayNames(const std::vector<std::string>& names);  // "n1, n2 and n3"
+std::string FormatBytes(std::int64_t bytes);                     // "1.5 GiB"
+std::string FormatSeconds(std::int64_t seconds);                 // "3 min"
+std::string FormatNames(const std::vector<std::string>& names);  // "n1, n2 and n3"
 // For a shell; `otherwise` stands for a text that is not known.
 std::string ShellWord(const std::string& text, std::string_view otherwise = "DIR");
 
 // The parts, texts and whole numbers, one behind the other.
 template <class... Parts>
-std::string Say(const Parts&... parts) {
+std::string Concat(const Parts&... parts) {
   std::string text;
   const auto add = [&text](const auto& part) {
     if constexpr (requires { std::to_string(part); }) {

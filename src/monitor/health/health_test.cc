@@ -164,14 +164,14 @@ TEST_F(ReportExchangeTest, OnlyWhoAnswersIsToldAgainAndTheRestIsTheGroups) {
   exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
   exchange.OnFrame(peer, LinkId(1), sent.at(0).Slice(0, 20));
   exchange.OnFrame(ReplicaId(2), LinkId(2), sent[0]);  // in another's name
-  exchange.TellAll();
+  exchange.Broadcast();
   EXPECT_EQ(sent.size(), 1u);
   exchange.OnFrame(peer, LinkId(1), sent[0]);
-  exchange.TellAll();
+  exchange.Broadcast();
   EXPECT_EQ(sent.size(), 2u);
-  EXPECT_EQ(exchange.heard().at(peer).clock_ahead_ms, 3000);
+  EXPECT_EQ(exchange.peers().at(peer).clock_ahead_ms, 3000);
   exchange.OnLinkDown(peer, LinkId(1));
-  EXPECT_FALSE(exchange.heard().at(peer).report);
+  EXPECT_FALSE(exchange.peers().at(peer).report);
   EXPECT_EQ(passed, "up frame frame down");
 }
 

@@ -8,10 +8,10 @@ namespace {
 
 Remedy RebuildRemedy(const std::string& when, const HealthReport& member) {
   const std::string keyspace = (member.data_dir.empty() ? "DIR" : member.data_dir) + "/keyspace";
-  return {Say(when, ", stop ", member.name,
+  return {Concat(when, ", stop ", member.name,
               ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state. "
               "First move away every space whose only replica is there"),
-          Say("mv -T ", ShellWord(keyspace), " ", ShellWord(keyspace + ".diverged"))};
+          Concat("mv -T ", ShellWord(keyspace), " ", ShellWord(keyspace + ".diverged"))};
 }
 
 std::string SpaceText(const Divergence& divergence) {
@@ -22,26 +22,26 @@ std::string SpaceText(const Divergence& divergence) {
 
 void CheckIntegrity(const ClusterHealth& cluster, Findings* out) {
   std::set<std::string> reported;  // Every replica of a space reports the same difference from its own side.
-  for (const HealthReport& member : cluster.heard()) {
+  for (const HealthReport& member : cluster.reports()) {
     for (const Divergence& divergence : member.integrity.examples) {
       if (!divergence.quarantined) continue;
       reported.insert(divergence.space);
       out->push_back({Severity::kCritical,
                       Check::kDiverged,
                       member.name,
-                      Say("the replica of ", SpaceText(divergence), " on ", member.name,
+                      Concat("the replica of ", SpaceText(divergence), " on ", member.name,
                           " has diverged and serves no client: ", divergence.what),
                       {RebuildRemedy("If the majority has the right data", member),
                        {"Otherwise see \"Diverged replicas\" in docs/operate.md"}}});
     }
   }
-  for (const HealthReport& member : cluster.heard()) {
+  for (const HealthReport& member : cluster.reports()) {
     for (const Divergence& divergence : member.integrity.examples) {
       if (!reported.insert(divergence.space).second) continue;
       out->push_back({Severity::kCritical,
                       Check::kDiverged,
                       member.name,
-                      Say("the replicas of ", SpaceText(divergence), " have diverged, and all still serve clients. ",
+                      Concat("the replicas of ", SpaceText(divergence), " have diverged, and all still serve clients. ",
                           member.name, " reports that ", divergence.what),
                       {{"Start all members on one build. A majority of the voters then quarantines the replica that "
                         "differs from it"},

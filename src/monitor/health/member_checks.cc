@@ -9,7 +9,7 @@ namespace {
 constexpr std::int64_t kDiskFullBytes = 16 << 20;    // not for one more file of the log
 constexpr std::int64_t kLogReserveBytes = 512 << 20;  // the log, with what it keeps for a member that is behind
 constexpr std::int64_t kSlowSyncUs = 50'000;
-constexpr std::int64_t kSyncsToTell = 5;  // one slow sync makes no slow disk
+constexpr std::int64_t kSyncSamplesMin = 5;  // one slow sync makes no slow disk
 constexpr std::int64_t kHangingSyncMs = 5'000;
 constexpr std::int64_t kBehindSeconds = 10;
 constexpr std::int64_t kRenewSeconds = 21 * kSecondsPerDay;  // programs that renew do so 30 days before the end
@@ -19,16 +19,16 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
   const DiskSpace& disk = member.disk;
   const bool known = disk.size_bytes > 0;
   const std::int64_t wanted = kLogReserveBytes + 2 * member.size_bytes;  // a snapshot that arrives, and its keyspace
-  const std::string left = Say(SayBytes(disk.free_bytes), " of ", SayBytes(disk.size_bytes), " are free");
+  const std::string left = Concat(FormatBytes(disk.free_bytes), " of ", FormatBytes(disk.size_bytes), " are free");
   const Remedy free{
       "Delete other files on that disk or enlarge it, never files of the data directory; no restart is needed",
-      Say("df -h ", ShellWord(member.data_dir))};
+      Concat("df -h ", ShellWord(member.data_dir))};
   if (member.disk_full || (known && disk.free_bytes < kDiskFullBytes)) {
     Finding found{
         Severity::kCritical,
         Check::kDiskFull,
         member.name,
-        Say("the disk of ", member.name, " is full", member.disk_full ? ", and it refuses writes: " : ": ", left),
+        Concat("the disk of ", member.name, " is full", member.disk_full ? ", and it refuses writes: " : ": ", left),
         {free}};
     if (disk.free_bytes > wanted) found.what += ", so its user's quota or the inodes are used up";
     if (member.leader && member.leader == member.id && member.Voters() > 2) {
@@ -40,7 +40,7 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
     out->push_back({Severity::kWarning,
                     Check::kDiskSpace,
                     member.name,
-                    Say(member.name, " has little room: ", left, ", log and snapshots may need ", SayBytes(wanted)),
+                    Concat(member.name, " has little room: ", left, ", log and snapshots may need ", FormatBytes(wanted)),
                     {free}});
   }
 }
@@ -50,16 +50,16 @@ void CheckPace(const HealthReport& member, Findings* out) {
     out->push_back({Severity::kCritical,
                     Check::kSlowDisk,
                     member.name,
-                    Say("the disk of ", member.name, " hangs: a sync has not returned for ",
-                        SaySeconds(member.sync_waits_ms / 1000)),
+                    Concat("the disk of ", member.name, " hangs: a sync has not returned for ",
+                        FormatSeconds(member.sync_waits_ms / 1000)),
                     {{"See what its kernel says", "dmesg --level err,warn"},
                      ReplaceRemedy("If the disk is failing", member.name)}});
-  } else if (member.syncs >= kSyncsToTell && member.sync_mean_us >= kSlowSyncUs) {
+  } else if (member.syncs >= kSyncSamplesMin && member.sync_mean_us >= kSlowSyncUs) {
     out->push_back(
         {Severity::kWarning,
          Check::kSlowDisk,
          member.name,
-         Say("the disk of ", member.name, " is slow: in the last minute a sync took ", member.sync_mean_us / 1000,
+         Concat("the disk of ", member.name, " is slow: in the last minute a sync took ", member.sync_mean_us / 1000,
              " ms on average, and every write waits for one"),
          {{"Give it a disk of its own that syncs in under 10 ms; see what else uses this one", "iostat -x 1"}}});
   }
@@ -67,41 +67,41 @@ void CheckPace(const HealthReport& member, Findings* out) {
     out->push_back({Severity::kWarning,
                     Check::kBehind,
                     member.name,
-                    Say(member.name, " is being filled with the leader's snapshot, and answers no reads until then"),
+                    Concat(member.name, " is being filled with the leader's snapshot, and answers no reads until then"),
                     {{"Wait, and stop no other member meanwhile; --snapshot-rate of the leader bounds the speed"}}});
   } else if (member.lag_seconds >= kBehindSeconds) {
     out->push_back(
         {Severity::kWarning,
          Check::kBehind,
          member.name,
-         Say(member.name, " is ", member.lag_entries, " entries and ", SaySeconds(member.lag_seconds), " behind"),
+         Concat(member.name, " is ", member.lag_entries, " entries and ", FormatSeconds(member.lag_seconds), " behind"),
          {{"If that does not shrink it needs a faster disk or link, more --memory, or less load; compare",
            "quorate status"}}});
   }
 }
 
 void CheckCertificate(const HealthReport& member, const Certificate& certificate, Findings* out) {
-  const std::string which = Say("the certificate in ", certificate.flag, " of ", member.name,
-                                certificate.file.empty() ? "" : Say(" (", certificate.file, ")"));
+  const std::string which = Concat("the certificate in ", certificate.flag, " of ", member.name,
+                                certificate.file.empty() ? "" : Concat(" (", certificate.file, ")"));
   const Remedy renew{
       "Put renewed files in the old ones' place; they are taken up without a restart. To see names and issuer",
-      Say("openssl x509 -noout -text -in ", ShellWord(certificate.file, "FILE"))};
+      Concat("openssl x509 -noout -text -in ", ShellWord(certificate.file, "FILE"))};
   const std::int64_t left = certificate.ends - member.wall_ms / 1000;
   if (!certificate.problem.empty()) {
     out->push_back({Severity::kWarning,
                     Check::kCertificate,
                     member.name,
-                    Say(which, " cannot be used: ", certificate.problem),
+                    Concat(which, " cannot be used: ", certificate.problem),
                     {{"Mend the files: a member that runs keeps the old ones, but does not start again"}}});
   } else if (left <= 0) {
     out->push_back({Severity::kCritical,
                     Check::kCertificate,
                     member.name,
-                    Say(which, " ended ", SaySeconds(-left), " ago: every new connection fails"),
+                    Concat(which, " ended ", FormatSeconds(-left), " ago: every new connection fails"),
                     {renew}});
   } else if (left < kRenewSeconds) {
     out->push_back(
-        {Severity::kWarning, Check::kCertificate, member.name, Say(which, " ends in ", SaySeconds(left)), {renew}});
+        {Severity::kWarning, Check::kCertificate, member.name, Concat(which, " ends in ", FormatSeconds(left)), {renew}});
   }
 }
 
@@ -111,7 +111,7 @@ void CheckDescriptors(const HealthReport& member, Findings* out) {
   Finding found{member.connections >= member.connections_max ? Severity::kCritical : Severity::kWarning,
                 Check::kDescriptors,
                 member.name,
-                Say(member.name, " may open ", member.open_files_max, " files and takes ", member.connections_max,
+                Concat(member.name, " may open ", member.open_files_max, " files and takes ", member.connections_max,
                     " clients; it has ", member.connections),
                 {}};
   if (member.open_files_max < member.connections_max + kOpenFilesMin) {
@@ -126,11 +126,11 @@ void CheckDescriptors(const HealthReport& member, Findings* out) {
 
 void CheckPorts(const HealthReport& member, Findings* out) {
   if (member.ports_failing <= 0) return;
-  const std::string ports = member.ports_failing == 1 ? "a port" : Say(member.ports_failing, " ports");
+  const std::string ports = member.ports_failing == 1 ? "a port" : Concat(member.ports_failing, " ports");
   out->push_back({Severity::kWarning,
                   Check::kSpaces,
                   member.name,
-                  Say(member.name, " cannot open ", ports,
+                  Concat(member.name, " cannot open ", ports,
                       " of spaces: ", member.port_problem.empty() ? "its log says why" : member.port_problem),
                   {{"See on its machine what has the port", "ss -lntup"},
                    {"Or give the space another", "quorate space update --help"}}});
@@ -148,9 +148,9 @@ void CheckMember(const HealthReport& member, Findings* out) {
   out->push_back({Severity::kNote,
                   Check::kReplaced,
                   member.name,
-                  Say(member.name, " once came back with data that was out of date, and has joined anew"),
+                  Concat(member.name, " once came back with data that was out of date, and has joined anew"),
                   {{"What it had then is kept on its machine, and is not needed",
-                    Say("rm -r ", ShellWord(member.data_dir), "/", ShellWord(member.set_aside))}}});
+                    Concat("rm -r ", ShellWord(member.data_dir), "/", ShellWord(member.set_aside))}}});
 }
 
 }  // namespace quorate::server::health

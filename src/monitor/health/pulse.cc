@@ -25,7 +25,7 @@ void Track(bool condition, std::uint64_t now_ns, std::optional<std::uint64_t>* s
   *since = condition ? std::optional(since->value_or(now_ns)) : std::nullopt;
 }
 
-void TakeStore(const coord::Machine& machine, HealthReport* own) {
+void FillStoreFields(const coord::Machine& machine, HealthReport* own) {
   own->feature_level = machine.feature_level();
   own->revision = machine.revision();
   own->compact_revision = machine.compact_revision();
@@ -61,7 +61,7 @@ struct HealthReporter::Surveyor {
   }
   void Survey() {
     next.disk = DiskSpaceAt(next.data_dir);
-    next.certificates = certificates.Look();
+    next.certificates = certificates.Scan();
     if (!next.set_aside.empty()) next.set_aside = SetAsideIn(next.data_dir);  // only a start makes one
   }
 
@@ -77,13 +77,13 @@ HealthReporter::HealthReporter(Sources sources)
       surveyor_(std::make_shared<Surveyor>(sources_.config)),
       exchange_(sources_.links, sources_.group, sources_.clock, [this] { return Own(); }) {}
 
-void HealthReporter::Look(std::uint64_t now_ns) {
+void HealthReporter::Poll(std::uint64_t now_ns) {
   const std::pair state(sources_.backend.cluster().leader, sources_.transport.counters().links_open);
   Track(!state.first, now_ns, &leaderless_ns_);
   sources_.meter.Watching(now_ns, sources_.backend.machine().watches().size());
   const bool due = now_ns >= next_beat_ns_;
   if (due) Beat(now_ns);
-  if (std::exchange(told_, state) != state || due) exchange_.TellAll();
+  if (std::exchange(last_broadcast_state_, state) != state || due) exchange_.Broadcast();
 }
 
 void HealthReporter::Beat(std::uint64_t now_ns) {
@@ -91,12 +91,12 @@ void HealthReporter::Beat(std::uint64_t now_ns) {
   const replica::GroupStatus status = sources_.group.status();
   std::int64_t decided = status.commit.value;
   bool mixed = false;
-  for (const auto& [peer, heard] : exchange_.heard()) {
-    mixed = mixed || (heard.linked && (!heard.report || heard.report->version != Version()));
-    if (!heard.report) continue;
-    decided = std::max(decided, heard.report->commit);
+  for (const auto& [peer, state] : exchange_.peers()) {
+    mixed = mixed || (state.linked && (!state.report || state.report->version != Version()));
+    if (!state.report) continue;
+    decided = std::max(decided, state.report->commit);
     // So it outlives restarts in turn. One from a clock that ran ahead would stay the newest for ever.
-    const std::int64_t backup_ms = heard.report->backup_ms;
+    const std::int64_t backup_ms = state.report->backup_ms;
     if (backup_ms <= sources_.clock.WallNs() / kNsPerMs) backup_ms_ = std::max(backup_ms_, backup_ms);
   }
   Track(mixed, now_ns, &mixed_ns_);
@@ -105,7 +105,7 @@ void HealthReporter::Beat(std::uint64_t now_ns) {
   syncs_.push_back(
       {static_cast<std::int64_t>(std::reduce(times.counts().begin(), times.counts().end())), times.sum_seconds()});
   if (syncs_.size() > kSyncSecondsKept) syncs_.pop_front();
-  if (!status.installing) sources_.recovery.Look();
+  if (!status.installing) sources_.recovery.Refresh();
   sources_.reactors.Count([] {});
   SurveyMachine();
 }
@@ -123,8 +123,8 @@ void HealthReporter::SurveyMachine() {
       });
 }
 
-bool HealthReporter::FellSilent(const Exchange::Heard& heard) const {
-  return heard.report && heard.at_ns + kFallenSilentNs < sources_.clock.MonotonicNs();
+bool HealthReporter::FellSilent(const Exchange::PeerState& state) const {
+  return state.report && state.at_ns + kFallenSilentNs < sources_.clock.MonotonicNs();
 }
 
 std::int64_t HealthReporter::SecondsSince(std::optional<std::uint64_t> then_ns) const {
@@ -146,13 +146,13 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
     status.reached = member.id == sources_.config.self;
     if (const auto known = known_peers.find(member.id); known != known_peers.end()) status.rolled_back = known->second.rolled_back;
     if (const auto peer = peers.find(member.id); peer != peers.end()) status.problem = peer->second.trouble;
-    const auto found = exchange_.heard().find(member.id);
-    if (found == exchange_.heard().end()) continue;
-    const Exchange::Heard& heard = found->second;
-    status.reached = heard.linked && !FellSilent(heard);
-    if (heard.linked && !status.reached) status.problem = kSaysNothing;
-    status.silent_ms = heard.linked && !heard.report ? 0 : (sources_.clock.MonotonicNs() - heard.at_ns) / kNsPerMs;
-    status.clock_ahead_ms = heard.clock_ahead_ms;
+    const auto found = exchange_.peers().find(member.id);
+    if (found == exchange_.peers().end()) continue;
+    const Exchange::PeerState& state = found->second;
+    status.reached = state.linked && !FellSilent(state);
+    if (state.linked && !status.reached) status.problem = kSaysNothing;
+    status.silent_ms = state.linked && !state.report ? 0 : (sources_.clock.MonotonicNs() - state.at_ns) / kNsPerMs;
+    status.clock_ahead_ms = state.clock_ahead_ms;
   }
   std::stable_sort(statuses.begin(), statuses.end(), [](const MemberStatus& a, const MemberStatus& b) { return a.name < b.name; });
   return statuses;
@@ -172,7 +172,7 @@ HealthReport HealthReporter::Own() const {
   own.lag_seconds = lag_.seconds();
   own.installing = status.installing;
   own.mixed_seconds = SecondsSince(mixed_ns_);
-  TakeStore(sources_.backend.machine(), &own);
+  FillStoreFields(sources_.backend.machine(), &own);
   own.backup_ms = std::max(backup_ms_, sources_.meter.saved_wall_ns() / kNsPerMs);
   own.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestSeconds());
   own.recovery_problem = sources_.recovery.RecoveryProblem();
@@ -197,8 +197,8 @@ HealthReport HealthReporter::Own() const {
 
 std::vector<HealthReport> HealthReporter::All() const {
   std::vector<HealthReport> all{Own()};
-  for (const auto& [peer, heard] : exchange_.heard()) {
-    if (heard.report && !FellSilent(heard)) all.push_back(*heard.report);
+  for (const auto& [peer, state] : exchange_.peers()) {
+    if (state.report && !FellSilent(state)) all.push_back(*state.report);
   }
   return all;
 }

@@ -51,7 +51,7 @@ class HealthReporter {
   explicit HealthReporter(Sources sources);
   // For the transport, in the group's place.
   env::TransportListener& listener() { return exchange_; }
-  void Look(std::uint64_t now_ns);
+  void Poll(std::uint64_t now_ns);
 
   HealthReport Own() const;
   // Its own, then those of whom it hears.
@@ -69,7 +69,7 @@ class HealthReporter {
   void Beat(std::uint64_t now_ns);
   void SurveyMachine();
   std::vector<MemberStatus> MemberStatuses() const;
-  bool FellSilent(const Exchange::Heard& heard) const;
+  bool FellSilent(const Exchange::PeerState& state) const;
   std::int64_t SecondsSince(std::optional<std::uint64_t> then_ns) const;
 
   const Sources sources_;
@@ -79,7 +79,7 @@ class HealthReporter {
   Lag lag_;
   std::deque<Syncs> syncs_{Syncs()};  // since the start, as of each second of the last minute
   std::uint64_t next_beat_ns_ = 0;
-  std::pair<ReplicaId, std::uint64_t> told_;  // leader and number of links
+  std::pair<ReplicaId, std::uint64_t> last_broadcast_state_;  // leader and number of links
   std::optional<std::uint64_t> leaderless_ns_;
   std::optional<std::uint64_t> mixed_ns_;
   std::int64_t backup_ms_ = 0;  // the newest that others have told of

@@ -19,7 +19,7 @@ bool HasEndedForPeers(const HealthReport& member) {
 
 bool FailsInTls(const ClusterHealth& cluster) {
   const auto refused = [](const MemberStatus& peer) { return IsAboutTls(peer.problem); };
-  return std::any_of(cluster.heard().begin(), cluster.heard().end(), [&](const HealthReport& member) {
+  return std::any_of(cluster.reports().begin(), cluster.reports().end(), [&](const HealthReport& member) {
     return HasEndedForPeers(member) || std::any_of(member.members.begin(), member.members.end(), refused);
   });
 }
@@ -27,7 +27,7 @@ bool FailsInTls(const ClusterHealth& cluster) {
 // " (http://10.0.0.2:2380: connection refused)"
 std::string WhereAndWhy(const MemberStatus& peer) {
   if (peer.peer_url.empty()) return "";
-  return Say(" (", peer.peer_url, peer.problem.empty() ? "" : ": ", peer.problem, ")");
+  return Concat(" (", peer.peer_url, peer.problem.empty() ? "" : ": ", peer.problem, ")");
 }
 
 Remedy RenewRemedy() {
@@ -41,19 +41,19 @@ Finding Missing(const ClusterHealth& cluster, const MemberStatus& peer) {
     return {Severity::kWarning,
             Check::kReplaced,
             name,
-            Say(name, " came back with an older copy of its disk or an empty one, and does not count under its old id"),
+            Concat(name, " came back with an older copy of its disk or an empty one, and does not count under its old id"),
             {{"Leave it running: it joins anew by itself as soon as the others have a majority without it"}}};
   }
   if (peer.name.empty()) {
     return {Severity::kWarning,
             Check::kReplaced,
             name,
-            Say("member ", name, " was added or took another's place, and has not started", WhereAndWhy(peer)),
+            Concat("member ", name, " was added or took another's place, and has not started", WhereAndWhy(peer)),
             {{"Start it there with an empty directory and --join"},
-             {"If it is not wanted", Say("quorate member remove ", name)}}};
+             {"If it is not wanted", Concat("quorate member remove ", name)}}};
   }
-  Finding found{Severity::kWarning, Check::kMemberDown, name, Say(name, " does not answer the others"), {}};
-  if (peer.silent_ms >= 0) found.what += Say(", last heard ", SaySeconds(peer.silent_ms / 1000), " ago");
+  Finding found{Severity::kWarning, Check::kMemberDown, name, Concat(name, " does not answer the others"), {}};
+  if (peer.silent_ms >= 0) found.what += Concat(", last heard ", FormatSeconds(peer.silent_ms / 1000), " ago");
   found.what += WhereAndWhy(peer);
   if (led && peer.votes && cluster.best().VotersReached() == cluster.best().Voters() / 2 + 1) {
     found.what += "; one more loss stops the cluster";
@@ -73,14 +73,14 @@ Finding Missing(const ClusterHealth& cluster, const MemberStatus& peer) {
 // Members that run and have no link; each pair once.
 void CheckLinks(const ClusterHealth& cluster, Findings* out) {
   std::string gaps;
-  for (const HealthReport& member : cluster.heard()) {
+  for (const HealthReport& member : cluster.reports()) {
     std::vector<std::string> missed;
     for (const MemberStatus& peer : member.members) {
       const HealthReport* other = cluster.Of(peer.id);
       if (peer.reached || other == nullptr) continue;
       if (other > &member || other->Reaches(member.id)) missed.push_back(other->name + WhereAndWhy(peer));
     }
-    if (!missed.empty()) gaps += Say(gaps.empty() ? "" : "; ", member.name, " does not reach ", SayNames(missed));
+    if (!missed.empty()) gaps += Concat(gaps.empty() ? "" : "; ", member.name, " does not reach ", FormatNames(missed));
   }
   if (gaps.empty()) return;
   const bool led = static_cast<bool>(cluster.best().leader);
@@ -88,7 +88,7 @@ void CheckLinks(const ClusterHealth& cluster, Findings* out) {
       led ? Severity::kWarning : Severity::kCritical,
       Check::kSplit,
       "",
-      Say(led ? "members run and are cut off from each other: " : "the members are split, and nothing is written: ",
+      Concat(led ? "members run and are cut off from each other: " : "the members are split, and nothing is written: ",
           gaps),
       {FailsInTls(cluster) ? RenewRemedy()
                            : Remedy{"Mend the network between their peer ports, both ways: routes, firewalls, names"}}};
@@ -105,7 +105,7 @@ Finding NoMajority(const ClusterHealth& cluster, const std::vector<MemberStatus>
   Finding found{Severity::kCritical,
                 Check::kQuorum,
                 "",
-                Say("no quorum for ", SaySeconds(best.leaderless_seconds), ", nothing is written: ", up, " of ",
+                Concat("no quorum for ", FormatSeconds(best.leaderless_seconds), ", nothing is written: ", up, " of ",
                     best.Voters(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
                 {}};
   if (FailsInTls(cluster)) {
@@ -117,14 +117,14 @@ Finding NoMajority(const ClusterHealth& cluster, const std::vector<MemberStatus>
     if (!peer.rolled_back) names.push_back(cluster.NameOf(peer.id));
   }
   if (std::ssize(names) >= needed - up) {
-    found.fixes.push_back({Say("Bring back ", std::ssize(names) > needed - up ? Say(needed - up, " of ") : "",
-                              SayNames(names), ": the cluster then goes on by itself, and nothing is lost")});
+    found.fixes.push_back({Concat("Bring back ", std::ssize(names) > needed - up ? Concat(needed - up, " of ") : "",
+                              FormatNames(names), ": the cluster then goes on by itself, and nothing is lost")});
     found.fixes.push_back(
         {"From here a split network looks the same: see on their machines whether they run, and never recover on both "
          "sides"});
   }
   found.fixes.push_back(
-      RecoverRemedy(Say("Only if they are lost for good: stop ", best.name, up > 1 ? ", which has come furthest," : ""),
+      RecoverRemedy(Concat("Only if they are lost for good: stop ", best.name, up > 1 ? ", which has come furthest," : ""),
                     best.data_dir));
   return found;
 }
@@ -143,17 +143,17 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
       out->push_back({Severity::kNote,
                       Check::kBehind,
                       name,
-                      Say(name, " learns and has no vote"),
+                      Concat(name, " learns and has no vote"),
                       {{"A new member gets one when it has caught up; one that was added with --learner by",
-                        Say("quorate member promote ", ShellWord(name))}}});
+                        Concat("quorate member promote ", ShellWord(name))}}});
     }
   }
-  for (const HealthReport& member : cluster.heard()) {
+  for (const HealthReport& member : cluster.reports()) {
     if (!best.leader || best.FindMember(member.id) != nullptr) continue;
     out->push_back({Severity::kWarning,
                     Check::kReplaced,
                     member.name,
-                    Say(member.name, " still runs, but was removed or replaced"),
+                    Concat(member.name, " still runs, but was removed or replaced"),
                     {{"Stop it, and take it out of the clients' endpoints"}}});
   }
   if (!best.leader && 2 * std::ssize(away) >= best.Voters()) return out->push_back(NoMajority(cluster, away));
@@ -164,7 +164,7 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
       {Severity::kCritical,
        Check::kQuorum,
        "",
-       Say("no leader for ", SaySeconds(best.leaderless_seconds), ", though a majority is up and linked"),
+       Concat("no leader for ", FormatSeconds(best.leaderless_seconds), ", though a majority is up and linked"),
        {{"Ask again in a moment. If it lasts, disks or links are too slow for --election-timeout: raise it on all"}}});
 }
 

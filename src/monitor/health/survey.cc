@@ -83,7 +83,7 @@ void CertificateSurvey::AddMember(const env::TlsOptions& for_clients, const env:
   Add(for_peers, "--peer-cert-file", "--peer-trusted-ca-file");
 }
 
-std::vector<Certificate> CertificateSurvey::Look() {
+std::vector<Certificate> CertificateSurvey::Scan() {
   std::vector<Certificate> all;
   for (End& end : ends_) {
     std::vector<std::filesystem::file_time_type> written;

@@ -25,7 +25,7 @@ class CertificateSurvey {
   void Add(const env::TlsOptions& files, const std::string& certificate_flag, const std::string& ca_flag);
   void AddMember(const env::TlsOptions& for_clients, const env::TlsOptions& for_peers);
   // Files are read again only when they have changed.
-  std::vector<Certificate> Look();
+  std::vector<Certificate> Scan();
 
  private:
   struct End {

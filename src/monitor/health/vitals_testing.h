@@ -17,12 +17,12 @@ inline std::vector<HealthReport> HealthyMembers(int count) {
   std::vector<HealthReport> all;
   for (int n = 1; n <= count; ++n) {
     members.push_back(
-        {ReplicaId(n), Say("n", n), Say("http://n", n, ":2380"), Say("http://n", n, ":2379"), true, true, false, ""});
+        {ReplicaId(n), Concat("n", n), Concat("http://n", n, ":2380"), Concat("http://n", n, ":2379"), true, true, false, ""});
     HealthReport& one = all.emplace_back();
     one.cluster = ClusterId(7);
     one.id = ReplicaId(n);
-    one.name = one.machine = Say("n", n);
-    one.data_dir = Say("/data/n", n);
+    one.name = one.machine = Concat("n", n);
+    one.data_dir = Concat("/data/n", n);
     one.version = "1.0";
     one.wall_ms = kTestNow * 1000;
     one.uptime_seconds = 100;
@@ -49,7 +49,7 @@ inline void SplitAfter(std::size_t count, std::vector<HealthReport>* all) {
 inline std::string Headings(const Findings& findings) {
   std::string text;
   for (const Finding& one : findings) {
-    text += Say(text.empty() ? "" : ", ", SeverityName(one.severity), " ", CheckName(one.check),
+    text += Concat(text.empty() ? "" : ", ", SeverityName(one.severity), " ", CheckName(one.check),
                 one.member.empty() ? "" : " ", one.member);
   }
   return text;

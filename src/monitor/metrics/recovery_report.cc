@@ -113,7 +113,7 @@ void RecoveryReport::ExpectRecovery(std::function<std::string()> drivers_problem
   reported_ms_ = dtx::MonotonicMs();
 }
 
-const txn::Report& RecoveryReport::Look() {
+const txn::Report& RecoveryReport::Refresh() {
   read_([this, alive = std::weak_ptr<const bool>(alive_)](std::string_view value) {
     if (!alive.expired()) last_ = txn::ParseReport(value);
   });
@@ -143,7 +143,7 @@ double RecoveryReport::OldestSeconds() {
 }
 
 void RecoveryReport::AddMetrics(Exposition* out) {
-  const txn::Report& report = Look();
+  const txn::Report& report = Refresh();
   out->Gauge("quorate_transactions_recovery", "1 while somebody ends what programs have left in databases",
              report.by.empty() ? 0 : 1);
   out->Gauge("quorate_transactions_oldest_in_doubt_seconds",

@@ -38,7 +38,7 @@ class RecoveryReport {
   }
 
   // Reads it; what cannot be read at once is there next time.
-  const txn::Report& Look();
+  const txn::Report& Refresh();
   // Of the oldest branch that is prepared and has not ended; 0: there is none.
   double OldestSeconds();
   // Returns why this process cannot provide recovery, or an empty string. Empty unless ExpectRecovery was called.

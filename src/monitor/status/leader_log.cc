@@ -26,17 +26,17 @@ LeaderLog::ProblemTimer::Word LeaderLog::ProblemTimer::See(std::uint64_t now_ns,
   if (active && !since_ns_.has_value()) {
     since_ns_ = now_ns;
     next_ns_ = now_ns + kFirstReportDelayNs;
-    told_ = false;
+    reported_ = false;
   }
   if (!since_ns_.has_value()) return Word::kNone;
   lasted_ns_ = now_ns - *since_ns_;
   if (!active) {
     since_ns_.reset();
-    return told_ ? Word::kOver : Word::kNone;
+    return reported_ ? Word::kOver : Word::kNone;
   }
   if (now_ns < next_ns_) return Word::kNone;
   next_ns_ = now_ns + std::min(lasted_ns_, kSilenceMaxNs);
-  told_ = true;
+  reported_ = true;
   return Word::kGoesOn;
 }
 
@@ -51,15 +51,15 @@ std::vector<LeaderLog::Line> LeaderLog::See(std::uint64_t now_ns, const View& vi
                                          : "this member votes now"});
   }
   SeeLeader(now_ns, view, &lines);
-  const auto tell = [&](ProblemTimer& problem, bool active, const std::string& what, const std::string& why,
+  const auto report = [&](ProblemTimer& problem, bool active, const std::string& what, const std::string& why,
                         const std::string& over) {
     const ProblemTimer::Word word = problem.See(now_ns, active);
     if (word == ProblemTimer::Word::kGoesOn) lines.push_back({true, what + " since " + problem.length() + ": " + why});
     if (word == ProblemTimer::Word::kOver) lines.push_back({false, over + ", after " + problem.length()});
   };
-  tell(without_state_, view.without_state, "reads wait here", "a snapshot of the state has yet to come from the leader",
+  report(without_state_, view.without_state, "reads wait here", "a snapshot of the state has yet to come from the leader",
        "reads are answered here again");
-  tell(behind_, view.waiting > 0 && !view.without_state, "this member is behind",
+  report(behind_, view.waiting > 0 && !view.without_state, "this member is behind",
        std::to_string(view.waiting) + " decided entries wait to be executed", "this member has caught up");
   return lines;
 }

@@ -58,7 +58,7 @@ class LeaderLog {
     std::optional<std::uint64_t> since_ns_;
     std::uint64_t lasted_ns_ = 0;
     std::uint64_t next_ns_ = 0;
-    bool told_ = false;
+    bool reported_ = false;
   };
 
   void SeeLeader(std::uint64_t now_ns, const View& view, std::vector<Line>* lines);

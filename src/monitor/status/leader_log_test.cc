@@ -17,13 +17,13 @@ class LeaderLogTest : public testing::Test {
 
   // What is said from now on for so many seconds, each line with the second it comes in.
   Lines Pass(std::uint64_t seconds, const LeaderLog::View& view) {
-    Lines said;
+    Lines lines;
     for (const std::uint64_t end = now_ns_ + seconds * kSecond; now_ns_ < end; now_ns_ += kSecond / 10) {
       for (const LeaderLog::Line& line : log_.See(now_ns_, view)) {
-        said.push_back(std::to_string(now_ns_ / kSecond) + (line.is_warning ? "! " : " ") + line.text);
+        lines.push_back(std::to_string(now_ns_ / kSecond) + (line.is_warning ? "! " : " ") + line.text);
       }
     }
-    return said;
+    return lines;
   }
   static LeaderLog::View Led(std::uint64_t by, std::uint64_t term) {
     return {.leader = ReplicaId(by), .ballot = {term, ReplicaId(by)}};

@@ -21,19 +21,19 @@ LeaderReport::LeaderReport(const ServeConfig& config, const replica::Group& grou
       backend_(backend),
       transport_(transport),
       manager_(manager),
-      to_say_ready_(config.etcds_flags),
+      ready_log_pending_(config.etcds_flags),
       log_(config.self, {[this](ReplicaId member) { return NameOf(member); }, [this] { return Silent(); }}) {}
 
-void LeaderReport::Look(std::uint64_t now_ns) {
+void LeaderReport::Poll(std::uint64_t now_ns) {
   const LeaderLog::View view = Now();
-  looked_ns_ = now_ns;
-  view.leader ? heard_.clear() : Hear(now_ns);
+  last_poll_ns_ = now_ns;
+  view.leader ? peer_activity_.clear() : UpdatePeerActivity(now_ns);
   for (const LeaderLog::Line& line : log_.See(now_ns, view)) line.is_warning ? LogWarn(line.text) : LogInfo(line.text);
-  if (to_say_ready_ && view.leader && !view.without_state) {
+  if (ready_log_pending_ && view.leader && !view.without_state) {
     LogInfo("ready to serve client requests");
-    to_say_ready_ = false;
+    ready_log_pending_ = false;
   }
-  if (manager_.listens()) manager_.Say(log_.Summary(view));
+  if (manager_.listens()) manager_.NotifyStatus(log_.Summary(view));
 }
 
 LeaderLog::View LeaderReport::Now() const {
@@ -57,10 +57,10 @@ std::string LeaderReport::NameOf(ReplicaId member) const {
   return "member " + std::to_string(member.value);
 }
 
-void LeaderReport::Hear(std::uint64_t now_ns) {
+void LeaderReport::UpdatePeerActivity(std::uint64_t now_ns) {
   for (const auto& [id, peer] : transport_.peers()) {
-    Heard& heard = heard_.try_emplace(id, Heard{peer.frames, now_ns}).first->second;
-    if (heard.frames != peer.frames) heard = {peer.frames, now_ns};
+    PeerActivity& activity = peer_activity_.try_emplace(id, PeerActivity{peer.frames, now_ns}).first->second;
+    if (activity.frames != peer.frames) activity = {peer.frames, now_ns};
   }
 }
 
@@ -72,8 +72,8 @@ std::vector<LeaderLog::Hooks::Silent> LeaderReport::Silent() const {
     if (voter == self_) continue;
     if (peer == peers.end() || !peer->second.linked) {
       silent.push_back({NameOf(voter), peer == peers.end() ? std::string() : peer->second.trouble});
-    } else if (const auto heard = heard_.find(voter);
-               heard != heard_.end() && heard->second.at_ns + kSilentNs < looked_ns_) {
+    } else if (const auto activity = peer_activity_.find(voter);
+               activity != peer_activity_.end() && activity->second.at_ns + kSilentNs < last_poll_ns_) {
       silent.push_back({NameOf(voter), "connected, but says nothing"});
     }
   }

@@ -22,12 +22,12 @@ class LeaderReport {
  public:
   LeaderReport(const ServeConfig& config, const replica::Group& group, const host::GroupBackend& backend,
                const env::TcpTransport& transport, ServiceManager& manager);
-  void Look(std::uint64_t now_ns);
+  void Poll(std::uint64_t now_ns);
 
  private:
   LeaderLog::View Now() const;
   std::string NameOf(ReplicaId member) const;
-  void Hear(std::uint64_t now_ns);
+  void UpdatePeerActivity(std::uint64_t now_ns);
   std::vector<LeaderLog::Hooks::Silent> Silent() const;
 
   const ReplicaId self_;
@@ -36,13 +36,13 @@ class LeaderReport {
   const env::TcpTransport& transport_;
   ServiceManager& manager_;
   // While there is no leader: since when a peer has said nothing. Who is well takes part in elections.
-  struct Heard {
+  struct PeerActivity {
     std::uint64_t frames = 0;
     std::uint64_t at_ns = 0;
   };
-  std::map<ReplicaId, Heard> heard_;
-  std::uint64_t looked_ns_ = 0;
-  bool to_say_ready_;  // once, in the words that those wait for who start an etcd
+  std::map<ReplicaId, PeerActivity> peer_activity_;
+  std::uint64_t last_poll_ns_ = 0;
+  bool ready_log_pending_;  // once, in the words that those wait for who start an etcd
   LeaderLog log_;
 };
 

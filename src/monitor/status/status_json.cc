@@ -65,7 +65,7 @@ json::array Alarms(const coord::Machine& machine) {
 
 // Null while nobody recovers.
 json::value Transactions(RecoveryReport& recovery) {
-  const txn::Report& report = recovery.Look();
+  const txn::Report& report = recovery.Refresh();
   if (report.by.empty()) return nullptr;
   json::array databases;
   for (const txn::DatabaseLine& line : report.databases) {

@@ -17,10 +17,10 @@ bool ReadWholeNumber(std::string_view text, int base, std::uint64_t* number) {
 
 }  // namespace
 
-Status H1ResponseParser::Take(std::string_view input) {
+Status H1ResponseParser::Parse(std::string_view input) {
   while (!input.empty() && !over()) {
     if (step_ == Step::kBody || step_ == Step::kUntilEnd || step_ == Step::kChunk) {
-      input.remove_prefix(TakeBody(input));
+      input.remove_prefix(ParseBody(input));
       continue;
     }
     const std::size_t size = std::min(input.find('\n'), input.size() - 1) + 1;
@@ -32,24 +32,24 @@ Status H1ResponseParser::Take(std::string_view input) {
     }
     if (!line_.ends_with('\n')) break;
     line_.resize(line_.size() - (line_.ends_with("\r\n") ? 2 : 1));
-    if (!TakeLine(line_)) return Status::Unavailable("the answer is not HTTP");
+    if (!ParseLine(line_)) return Status::Unavailable("the answer is not HTTP");
     line_.clear();
   }
   if (!input.empty()) keep_alive_ = false;
   return Status::Ok();
 }
 
-void H1ResponseParser::TakeEnd() {
+void H1ResponseParser::OnEof() {
   keep_alive_ = false;
   if (step_ == Step::kUntilEnd) Complete();
 }
 
-bool H1ResponseParser::TakeLine(std::string_view line) {
+bool H1ResponseParser::ParseLine(std::string_view line) {
   switch (step_) {
     case Step::kStatus:
-      return TakeStatus(line);
+      return ParseStatusLine(line);
     case Step::kFields:
-      return line.empty() ? EndHead() : TakeField(line);
+      return line.empty() ? EndHead() : ParseField(line);
     case Step::kChunkHead:
       if (!ReadWholeNumber(TrimBlanks(line.substr(0, line.find(';'))), 16, &left_)) return false;
       step_ = left_ == 0 ? Step::kTrailers : Step::kChunk;
@@ -63,7 +63,7 @@ bool H1ResponseParser::TakeLine(std::string_view line) {
   }
 }
 
-bool H1ResponseParser::TakeStatus(std::string_view line) {
+bool H1ResponseParser::ParseStatusLine(std::string_view line) {
   const std::size_t blank = line.find(' ');
   if (!line.starts_with("HTTP/1.") || blank == std::string_view::npos) return false;
   const std::string_view words = TrimBlanks(line.substr(blank));
@@ -75,7 +75,7 @@ bool H1ResponseParser::TakeStatus(std::string_view line) {
   return true;
 }
 
-bool H1ResponseParser::TakeField(std::string_view line) {
+bool H1ResponseParser::ParseField(std::string_view line) {
   if (line.front() == ' ' || line.front() == '\t') return true;  // the rest of a folded one
   const std::size_t colon = line.find(':');
   if (colon == std::string_view::npos || line.find('\r') != std::string_view::npos) return false;
@@ -88,7 +88,7 @@ bool H1ResponseParser::EndHead() {
   if (HasElement(reply_.headers, "connection", "close")) keep_alive_ = false;
   if (reply_.status < 200) {
     step_ = Step::kStatus;
-  } else if (asked_for_head_ || reply_.status == 204 || reply_.status == 304) {
+  } else if (is_head_request_ || reply_.status == 204 || reply_.status == 304) {
     Complete();
   } else if (HasElement(reply_.headers, "transfer-encoding", "chunked")) {
     step_ = Step::kChunkHead;
@@ -103,7 +103,7 @@ bool H1ResponseParser::EndHead() {
   return true;
 }
 
-std::size_t H1ResponseParser::TakeBody(std::string_view input) {
+std::size_t H1ResponseParser::ParseBody(std::string_view input) {
   const std::size_t size = std::min<std::uint64_t>(left_, input.size());
   const std::size_t capacity = body_bytes_max_ - reply_.body.size();
   reply_.body.append(input.substr(0, std::min(size, capacity)));

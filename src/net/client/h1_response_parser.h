@@ -18,11 +18,11 @@ class H1ResponseParser {
  public:
   static constexpr std::size_t kHeadBytesMax = 64 * 1024;
 
-  H1ResponseParser(bool asked_for_head, std::size_t body_bytes_max)
-      : asked_for_head_(asked_for_head), body_bytes_max_(body_bytes_max) {}
+  H1ResponseParser(bool is_head_request, std::size_t body_bytes_max)
+      : is_head_request_(is_head_request), body_bytes_max_(body_bytes_max) {}
 
-  Status Take(std::string_view input);  // not ok: it is no HTTP
-  void TakeEnd();                       // of the connection
+  Status Parse(std::string_view input);  // not ok: it is no HTTP
+  void OnEof();                       // of the connection
 
   bool has_head() const { return step_ > Step::kFields; }
   bool over() const { return step_ == Step::kOver; }
@@ -42,14 +42,14 @@ class H1ResponseParser {
     kOver
   };
 
-  bool TakeLine(std::string_view line);
-  bool TakeStatus(std::string_view line);
-  bool TakeField(std::string_view line);
+  bool ParseLine(std::string_view line);
+  bool ParseStatusLine(std::string_view line);
+  bool ParseField(std::string_view line);
   bool EndHead();
-  std::size_t TakeBody(std::string_view input);
+  std::size_t ParseBody(std::string_view input);
   void Complete();
 
-  const bool asked_for_head_;
+  const bool is_head_request_;
   const std::size_t body_bytes_max_;
   Step step_ = Step::kStatus;
   bool keep_alive_ = false;

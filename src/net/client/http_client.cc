@@ -114,10 +114,10 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
     const std::span<char> buffer = pool_->reactor.read_buffer();
     const IoResult got = stream_->Read(buffer);
     if (got.state == IoResult::State::kClosed) {
-      parser_.TakeEnd();
+      parser_.OnEof();
       return Fail(stream_->failure().empty() ? "the connection was closed" : stream_->failure());
     }
-    if (const Status taken = parser_.Take({buffer.data(), got.bytes}); !taken.ok()) return Fail(taken.message());
+    if (const Status parsed = parser_.Parse({buffer.data(), got.bytes}); !parsed.ok()) return Fail(parsed.message());
     if (!parser_.over()) return stream_->WaitReadable(shared_from_this());
     if (parser_.reusable() && sent_ == output_.size() && pool_->idle.size() < kIdleConnectionsMax) {
       pool_->idle.push_back({std::move(stream_), Reactor::NowNs()});
@@ -151,7 +151,7 @@ HttpClient::HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort 
                        std::shared_ptr<env::TlsContext> tls)
     : pool_(new Pool{reactor, executor, std::move(server), std::move(tls)}) {}
 
-std::unique_ptr<HttpClient::Call> HttpClient::Ask(const HttpRequest& request, const Limits& limits, Done done) {
+std::unique_ptr<HttpClient::Call> HttpClient::Send(const HttpRequest& request, const Limits& limits, Done done) {
   struct Handle final : Call {
     ~Handle() override { exchange->Cancel(); }
     std::shared_ptr<Exchange> exchange;

@@ -49,7 +49,7 @@ class HttpClient {
   HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort server, std::shared_ptr<env::TlsContext> tls);
 
   // The body's length is added to the headers, and a host if they name none.
-  [[nodiscard]] std::unique_ptr<Call> Ask(const HttpRequest& request, const Limits& limits, Done done);
+  [[nodiscard]] std::unique_ptr<Call> Send(const HttpRequest& request, const Limits& limits, Done done);
   void CloseIdle();  // after a failure: they may lead to a host that is gone
   const env::HostPort& server() const;
 

@@ -28,9 +28,9 @@ bool IsBlank(char c) {
   return c == ' ' || c == '\t';
 }
 
-template <class Judge>
-bool All(std::string_view text, Judge judge) {
-  return std::all_of(text.begin(), text.end(), judge);
+template <class Predicate>
+bool All(std::string_view text, Predicate predicate) {
+  return std::all_of(text.begin(), text.end(), predicate);
 }
 
 bool IsToken(std::string_view text) {
@@ -69,16 +69,16 @@ std::optional<std::uint64_t> ReadNumber(std::string_view digits, int base) {
 
 }  // namespace
 
-std::size_t H1Parser::Take(std::string_view input) {
-  std::size_t taken = 0;
-  while (taken < input.size() && !whole() && !refusal_.has_value()) {
-    const std::string_view rest = input.substr(taken);
+std::size_t H1Parser::Parse(std::string_view input) {
+  std::size_t consumed = 0;
+  while (consumed < input.size() && !whole() && !refusal_.has_value()) {
+    const std::string_view rest = input.substr(consumed);
     const bool in_body = step_ == Step::kBody || step_ == Step::kChunk;
-    const std::size_t used = in_body ? TakeBody(rest) : step_ == Step::kChunkEnd ? TakeChunkEnd(rest) : TakeLine(rest);
+    const std::size_t used = in_body ? ParseBody(rest) : step_ == Step::kChunkEnd ? ParseChunkEnd(rest) : ParseLine(rest);
     if (used == 0) break;
-    taken += used;
+    consumed += used;
   }
-  return taken;
+  return consumed;
 }
 
 void H1Parser::Refuse(int status, std::string_view why) {
@@ -93,7 +93,7 @@ void H1Parser::RefuseLongLine() {
 
 // The head's lines may end with a bare line feed (section 2.2), those of chunks may not: what stands before a proxy may
 // not see an end there.
-std::size_t H1Parser::TakeLine(std::string_view input) {
+std::size_t H1Parser::ParseLine(std::string_view input) {
   const std::size_t end = input.find('\n');
   if (std::min(end, input.size()) > header_bytes_left_ + (step_ == Step::kChunkHead ? kChunkDigitsMax : 0)) {
     RefuseLongLine();
@@ -110,19 +110,19 @@ std::size_t H1Parser::TakeLine(std::string_view input) {
   if (whole_end) line.remove_suffix(1);
   switch (step_) {
     case Step::kChunkHead:
-      whole_end ? TakeChunkHead(line) : Refuse(400, "a chunk's size ends with CR LF");
+      whole_end ? ParseChunkHead(line) : Refuse(400, "a chunk's size ends with CR LF");
       return end + 1;
     case Step::kRequestLine:
-      if (!line.empty()) TakeRequestLine(line);
+      if (!line.empty()) ParseRequestLine(line);
       break;
     default:
-      TakeField(line);
+      ParseField(line);
   }
   header_bytes_left_ -= std::min(end + 1, header_bytes_left_);
   return end + 1;
 }
 
-std::size_t H1Parser::TakeBody(std::string_view input) {
+std::size_t H1Parser::ParseBody(std::string_view input) {
   const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(input.size(), body_bytes_left_));
   request_.body.append(input.substr(0, part));
   body_bytes_left_ -= part;
@@ -130,7 +130,7 @@ std::size_t H1Parser::TakeBody(std::string_view input) {
   return part;
 }
 
-std::size_t H1Parser::TakeChunkEnd(std::string_view input) {
+std::size_t H1Parser::ParseChunkEnd(std::string_view input) {
   constexpr std::string_view kEnd = "\r\n";
   if (!kEnd.starts_with(input.substr(0, kEnd.size()))) Refuse(400, "a chunk is longer than its size");
   if (refusal_.has_value() || input.size() < kEnd.size()) return 0;
@@ -139,17 +139,17 @@ std::size_t H1Parser::TakeChunkEnd(std::string_view input) {
 }
 
 // Section 3: three words with one space between them.
-void H1Parser::TakeRequestLine(std::string_view line) {
+void H1Parser::ParseRequestLine(std::string_view line) {
   const std::size_t first = std::min(line.find(' '), line.size());
   const std::size_t second = line.find(' ', first + 1);
   if (!IsToken(line.substr(0, first)) || second == std::string_view::npos) return Refuse(400, kNoRequestLine);
   request_.method = line.substr(0, first);
-  TakeVersion(line.substr(second + 1));
-  TakeTarget(line.substr(first + 1, second - first - 1));
+  ParseVersion(line.substr(second + 1));
+  ParseTarget(line.substr(first + 1, second - first - 1));
   step_ = Step::kFields;
 }
 
-void H1Parser::TakeVersion(std::string_view version) {
+void H1Parser::ParseVersion(std::string_view version) {
   constexpr std::string_view kName = "HTTP/";
   const std::string_view number = version.substr(std::min(kName.size(), version.size()));
   if (!version.starts_with(kName) || number.size() != 3 || !IsDigit(number[0]) || number[1] != '.' ||
@@ -162,7 +162,7 @@ void H1Parser::TakeVersion(std::string_view version) {
 
 // Section 3.2: a path, or a whole URI as to a proxy, whose host is then the one that counts. CONNECT has host and port,
 // OPTIONS may have "*".
-void H1Parser::TakeTarget(std::string_view target) {
+void H1Parser::ParseTarget(std::string_view target) {
   constexpr std::string_view kWrong = "this is no target";
   if (target.empty() || !All(target, [](char c) { return !IsControlCharacter(c); })) return Refuse(400, kWrong);
   request_.target = target;
@@ -186,7 +186,7 @@ void H1Parser::TakeTarget(std::string_view target) {
 }
 
 // Section 5, of the head or the trailers. A line that begins with a blank goes on with the one before.
-void H1Parser::TakeField(std::string_view line) {
+void H1Parser::ParseField(std::string_view line) {
   const bool in_head = step_ == Step::kFields;
   if (line.empty()) {
     if (in_head) return EndHead();
@@ -219,7 +219,7 @@ void H1Parser::EndHead() {
   const std::vector<std::string> expected = ListElements(headers, "expect");
   const bool known = std::find(expected.begin(), expected.end(), "100-continue") != expected.end();
   if (!expected.empty() && !known) Refuse(417, "only 100-continue can be expected");
-  asks_to_go_on_ = known && !http10_ && !whole();
+  expects_continue_ = known && !http10_ && !whole();
 }
 
 // Section 3.2.
@@ -272,7 +272,7 @@ void H1Parser::FrameByLength() {
 }
 
 // Section 7.1: the size, and perhaps extensions, which nobody here knows.
-void H1Parser::TakeChunkHead(std::string_view line) {
+void H1Parser::ParseChunkHead(std::string_view line) {
   const std::string_view size = line.substr(0, line.find_first_of("; \t"));
   const std::string_view rest = TrimBlanks(line.substr(size.size()));
   const std::optional<std::uint64_t> bytes = ReadNumber(size, 16);

@@ -29,7 +29,7 @@ class H1Parser {
       : header_bytes_left_(header_bytes), body_bytes_max_(body_bytes) {}
 
   // Takes what it can use from the front of `input`, and says how much that was. An unfinished line is left there.
-  std::size_t Take(std::string_view input);
+  std::size_t Parse(std::string_view input);
 
   const std::optional<Refusal>& refusal() const { return refusal_; }
   bool begun() const { return step_ != Step::kRequestLine; }  // more than empty lines has come
@@ -37,7 +37,7 @@ class H1Parser {
   bool whole() const { return step_ == Step::kWhole; }
 
   // Once it has its head.
-  bool asks_to_go_on() const { return asks_to_go_on_; }  // the client may wait with the body until it is told
+  bool expects_continue() const { return expects_continue_; }  // the client may wait with the body until it is told
   bool keep_alive() const { return keep_alive_; }
   bool http10() const { return http10_; }
   // Also of a refused one, as far as it came.
@@ -46,14 +46,14 @@ class H1Parser {
  private:
   enum class Step : std::uint8_t { kRequestLine, kFields, kBody, kChunkHead, kChunk, kChunkEnd, kTrailers, kWhole };
 
-  std::size_t TakeLine(std::string_view input);
-  std::size_t TakeBody(std::string_view input);
-  std::size_t TakeChunkEnd(std::string_view input);
-  void TakeRequestLine(std::string_view line);
-  void TakeVersion(std::string_view version);
-  void TakeTarget(std::string_view target);
-  void TakeField(std::string_view line);
-  void TakeChunkHead(std::string_view line);
+  std::size_t ParseLine(std::string_view input);
+  std::size_t ParseBody(std::string_view input);
+  std::size_t ParseChunkEnd(std::string_view input);
+  void ParseRequestLine(std::string_view line);
+  void ParseVersion(std::string_view version);
+  void ParseTarget(std::string_view target);
+  void ParseField(std::string_view line);
+  void ParseChunkHead(std::string_view line);
   void EndHead();
   void CheckHost();
   void FrameBody();
@@ -67,7 +67,7 @@ class H1Parser {
   Step step_ = Step::kRequestLine;
   bool http10_ = false;
   bool keep_alive_ = true;
-  bool asks_to_go_on_ = false;
+  bool expects_continue_ = false;
   std::uint64_t body_bytes_left_ = 0;  // of a chunk, if it comes in chunks
   std::string authority_;              // of a target that is a whole URI: it replaces the Host
   HttpRequest request_;

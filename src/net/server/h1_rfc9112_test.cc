@@ -36,7 +36,7 @@ const std::string kLast = kGet + "Connection: close\r\n\r\n";
 struct Row {
   std::string_view section;
   std::string bytes;
-  std::string_view answers;  // with that of the request behind it
+  std::string_view statuses;  // with that of the request behind it
   std::string_view go = {};  // where Go's server differs; "-": it is not asked
 };
 
@@ -161,25 +161,25 @@ std::vector<Row> Rows() {
 }
 
 // The status of every answer on a connection that is sent `bytes`, until its server closes it.
-std::string Ask(const env::HostPort& server, const std::string& first, const std::string& bytes) {
+std::string SendAndCollectStatuses(const env::HostPort& server, const std::string& first, const std::string& bytes) {
   boost::asio::io_context context;
   tcp::socket socket(context);
   socket.connect({boost::asio::ip::make_address(server.host), server.port});
   const timeval minute{60, 0};
   ::setsockopt(socket.native_handle(), SOL_SOCKET, SO_RCVTIMEO, &minute, sizeof minute);
   boost::system::error_code ignored;  // it may have heard enough before the end
-  std::string answer;
+  std::string response;
   if (!first.empty()) {
     boost::asio::write(socket, boost::asio::buffer(first));
-    answer.resize(1);
-    boost::asio::read(socket, boost::asio::buffer(answer));
+    response.resize(1);
+    boost::asio::read(socket, boost::asio::buffer(response));
   }
   boost::asio::write(socket, boost::asio::buffer(bytes), ignored);
-  boost::asio::read(socket, boost::asio::dynamic_buffer(answer), ignored);
+  boost::asio::read(socket, boost::asio::dynamic_buffer(response), ignored);
   std::string statuses;
   constexpr std::string_view kBegin = "HTTP/1.";
-  for (std::size_t at = 0; (at = answer.find(kBegin, at)) != std::string::npos; at += kBegin.size()) {
-    statuses += (statuses.empty() ? "" : " ") + answer.substr(at + kBegin.size() + 2, 3);
+  for (std::size_t at = 0; (at = response.find(kBegin, at)) != std::string::npos; at += kBegin.size()) {
+    statuses += (statuses.empty() ? "" : " ") + response.substr(at + kBegin.size() + 2, 3);
   }
   return statuses;
 }
@@ -197,7 +197,7 @@ TEST(Rfc9112Test, EachRuleHasItsAnswer) {
   limits.http1_body_bytes = 10'000;
   TestServer server(nullptr, &service, limits);
   for (const Row& row : Rows()) {
-    EXPECT_EQ(Ask({"127.0.0.1", server.port()}, "", row.bytes + kLast), row.answers) << row.section << "\n"
+    EXPECT_EQ(SendAndCollectStatuses({"127.0.0.1", server.port()}, "", row.bytes + kLast), row.statuses) << row.section << "\n"
                                                                                      << row.bytes.substr(0, 300);
   }
 }
@@ -209,9 +209,9 @@ TEST(Rfc9112Test, AServerInGoAnswersAsTheTableSays) {
   ASSERT_TRUE(server.ok()) << server.status().message();
   for (const Row& row : Rows()) {
     if (row.go == "-") continue;
-    const std::string_view expected = row.go.empty() ? row.answers : row.go;
+    const std::string_view expected = row.go.empty() ? row.statuses : row.go;
     // etcd tells HTTP/1.1 from gRPC by the first request line, and says nothing to one that is neither.
-    EXPECT_EQ(Ask(*server, kGet + "\r\n", row.bytes + kLast), "200 " + std::string(expected))
+    EXPECT_EQ(SendAndCollectStatuses(*server, kGet + "\r\n", row.bytes + kLast), "200 " + std::string(expected))
         << row.section << "\n"
         << row.bytes.substr(0, 300);
   }
@@ -224,9 +224,9 @@ std::string Read(const std::string& bytes, std::size_t piece) {
   auto parser = std::make_unique<H1Parser>(16'384, 10'000);
   for (std::size_t at = 0; at < bytes.size(); at += piece) {
     input += bytes.substr(at, piece);
-    for (std::size_t taken = 1; taken > 0;) {
-      taken = parser->Take(input);
-      input.erase(0, taken);
+    for (std::size_t consumed = 1; consumed > 0;) {
+      consumed = parser->Parse(input);
+      input.erase(0, consumed);
       if (parser->refusal()) return found + std::to_string(parser->refusal()->status);
       if (!parser->whole()) continue;
       const HttpRequest& request = parser->request();

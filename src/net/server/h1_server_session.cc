@@ -61,7 +61,7 @@ void H1ServerSession::Parse() {
     parser_ = std::make_unique<H1Parser>(context_.limits.http1_header_bytes, context_.limits.http1_body_bytes);
     flags_.continued = false;
   }
-  input_.erase(0, parser_->Take(input_));
+  input_.erase(0, parser_->Parse(input_));
   const bool goes_on = !parser_->whole() && !parser_->refusal().has_value();
   if (!HoldBody(goes_on ? parser_->request().body.size() : 0))
     return Refuse({503, "too many large bodies are arriving"}, parser_->request().method == "HEAD");
@@ -87,7 +87,7 @@ bool H1ServerSession::HoldBody(std::size_t bytes) {
 
 // Clients that send a large body may ask first whether it is wanted.
 void H1ServerSession::Continue() {
-  if (flags_.continued || !parser_->asks_to_go_on()) return;
+  if (flags_.continued || !parser_->expects_continue()) return;
   flags_.continued = true;
   constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
   const IoResult put = stream_->Write(kContinue);  // the socket is empty: nothing was said since the last request

@@ -14,7 +14,7 @@ using zookeeper::Properties;
 
 constexpr std::string_view kNodeMetaKeys = "node_meta.";
 
-void TakeTime(Properties& given, const char* key, std::uint64_t* ns) {
+void TakeDuration(Properties& given, const char* key, std::uint64_t* ns) {
   const std::optional<std::string> text = given.Take(key);
   if (!text) return;
   const Result<std::uint64_t> read = ParseDuration(*text);
@@ -33,14 +33,14 @@ void TakeSize(Properties& given, const char* key, std::uint64_t* bytes) {
 }
 
 void TakeAcls(Properties& given, frontend::consul::AclOptions* acl) {
-  const bool said = given.all().contains("acl.enabled");
-  given.TakeSwitch("acl.enabled", &acl->enabled);
-  given.TakeSwitch("acl.enable_key_list_policy", &acl->key_list_policy);
+  const bool enabled_is_set = given.all().contains("acl.enabled");
+  given.TakeBool("acl.enabled", &acl->enabled);
+  given.TakeBool("acl.enable_key_list_policy", &acl->key_list_policy);
   const std::string policy = given.Take("acl.default_policy").value_or("allow");
   acl->allow = policy == "allow";
   if (!acl->allow && policy != "deny")
     given.Refuse("acl.default_policy", "\"" + policy + "\" is neither allow nor deny");
-  if (!acl->allow && !said) given.Refuse("acl.default_policy", "it denies nothing without acl.enabled=true");
+  if (!acl->allow && !enabled_is_set) given.Refuse("acl.default_policy", "it denies nothing without acl.enabled=true");
   acl->master_token =
       given.Take("acl.tokens.master").value_or(given.Take("acl.tokens.initial_management").value_or(""));
   acl->default_token = given.Take("acl.tokens.default").value_or("");
@@ -49,8 +49,8 @@ void TakeAcls(Properties& given, frontend::consul::AclOptions* acl) {
 void TakeOptions(Properties& given, Options* options) {
   options->datacenter = coord::consul::Lower(given.Take("datacenter").value_or(options->datacenter));
   if (!frontend::consul::IsPlainName(options->datacenter)) given.Refuse("datacenter", "letters, digits, - and _ only");
-  TakeTime(given, "session_ttl_min", &options->session_ttl_min_ns);
-  TakeTime(given, "check_deregister_interval_min", &options->deregister_after_min_ns);
+  TakeDuration(given, "session_ttl_min", &options->session_ttl_min_ns);
+  TakeDuration(given, "check_deregister_interval_min", &options->deregister_after_min_ns);
   TakeSize(given, "kv_max_value_size", &options->value_bytes_max);
   TakeSize(given, "txn_max_req_len", &options->txn_bytes_max);
   given.TakeNumber("txn_max_ops", 1, 1 << 16, &options->txn_operations_max);
@@ -84,7 +84,7 @@ Result<Settings> ReadSettings(const ServeFlags& flags, std::vector<ClientAddress
   settings.advertise_address = given.Take("advertise_addr").value_or("");
   TakeOptions(given, &settings.api);
   for (const auto& [key, value] : given.all()) {
-    if (!value.taken) given.Refuse(key, "no such setting; docs/compat/consul.md lists them");
+    if (!value.consumed) given.Refuse(key, "no such setting; docs/compat/consul.md lists them");
   }
   RETURN_IF_ERROR(given.status());
   return settings;

@@ -50,8 +50,8 @@ bool UsesTls(const ServeConfig& config, const coord::SpacePort& port) {
 
 Status CheckNotOwnPorts(const ServeConfig& config, const std::vector<coord::SpacePort>& ports) {
   for (const auto& [flag, own] : OwnPortsOf(config)) {
-    const auto overlaps = [&taken = own.host](const std::string& host) {
-      return host == taken || IsWildcard(host) || IsWildcard(taken);
+    const auto overlaps = [&reserved_host = own.host](const std::string& host) {
+      return host == reserved_host || IsWildcard(host) || IsWildcard(reserved_host);
     };
     for (const coord::SpacePort& port : ports) {
       if (own.port != port.port || std::ranges::none_of(HostsOf(config, port), overlaps)) continue;

@@ -70,7 +70,7 @@ std::string OwnPeer(env::HostPort peer, const ServeFlags& flags) {
 // The voters begin the cluster. An observer joins it, once their leader has entered it.
 void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& given, ServeFlags* flags) {
   bool everywhere = false;
-  given.TakeSwitch("quorumListenOnAllIPs", &everywhere);
+  given.TakeBool("quorumListenOnAllIPs", &everywhere);
   if (!flags->initial_cluster.empty()) return;
   for (const auto& [id, line] : ensemble.servers) {
     if (line.observer && id != myid) continue;

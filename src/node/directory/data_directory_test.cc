@@ -110,13 +110,13 @@ TEST(DataDirectory, AMemberThatWasSetBackAsksForAdmissionAnew) {
   ServeConfig config = *Validate({});
   const Result<std::string> folder = DataDirectory::Open(disk, random, &config, {})->Disown();
   ASSERT_TRUE(folder.ok()) << folder.status().message();
-  int asked = 0;
+  int join_requests = 0;
   const Status status = DataDirectory::Open(disk, random, &config, [&](ServeConfig* returning) {
-                          asked += returning->returns ? 1 : 0;
+                          join_requests += returning->returns ? 1 : 0;
                           return Status::Ok();
                         }).status();
   EXPECT_TRUE(status.ok()) << status.message();
-  EXPECT_EQ(asked, 1);
+  EXPECT_EQ(join_requests, 1);
 }
 
 TEST(DataDirectory, WhatAMemberKnewBeforeItWasSetBackMayFailToBeRead) {
@@ -160,8 +160,8 @@ TEST(DataDirectory, TheAdviceOnAnEtcdsNamesPortsThatThereAre) {
     ServeFlags flags;
     flags.listen_etcd = std::string("127.0.0.1:") + theirs;
     ServeConfig config = *Validate(flags);
-    const std::string said = DataDirectory::Open(disk, random, &config, {}).status().message();
-    EXPECT_NE(said.find(std::string("--to 127.0.0.1:") + ours), std::string::npos) << said;
+    const std::string message = DataDirectory::Open(disk, random, &config, {}).status().message();
+    EXPECT_NE(message.find(std::string("--to 127.0.0.1:") + ours), std::string::npos) << message;
   }
 }
 

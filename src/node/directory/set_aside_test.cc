@@ -92,10 +92,10 @@ TEST_F(SetAsideTest, ARecoveryThatIsCutShortAfterAnyStepGoesOn) {
     EXPECT_EQ(FinishRecovery(*disk_).value(), std::nullopt) << "it is not whole yet";
     ASSERT_TRUE(disk_->Rename("recovery/new.part", kRecoveredDirectory).ok());
     for (std::size_t i = 0; i < done; ++i) ASSERT_TRUE(disk_->Rename(steps[i].first, steps[i].second).ok());
-    const std::string kept = "before-recovery-" + std::to_string(done + 1);
-    EXPECT_EQ(FinishRecovery(*disk_).value(), kept);
+    const std::string backup_folder = "before-recovery-" + std::to_string(done + 1);
+    EXPECT_EQ(FinishRecovery(*disk_).value(), backup_folder);
     EXPECT_EQ(fs::file_size(fs::path(root_) / "cluster"), 3u);
-    EXPECT_TRUE(Has("wal/recovered") && !Has("peers") && Has(kept + "/cluster") && Has(kept + "/wal")) << done;
+    EXPECT_TRUE(Has("wal/recovered") && !Has("peers") && Has(backup_folder + "/cluster") && Has(backup_folder + "/wal")) << done;
   }
 }
 

@@ -20,7 +20,7 @@ bool IsAt(const coord::MemberInfo& member, const HostPort& peer) {
 JoinHandler::JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, Peers peers)
     : config_(config), host_(host), replacer_(replacer), peers_(std::move(peers)) {}
 
-std::string JoinHandler::Answer(std::string_view question) {
+std::string JoinHandler::HandleRequest(std::string_view question) {
   if (const std::optional<Claim> claim = DecodeClaim(question)) {
     if (!ComesFrom(config_.token, claim->token)) return EncodeStanding(Standing::kNone);
     return EncodeStanding(claim->founder ? OfFounder(*claim) : ReplaceLostMember(claim->who));

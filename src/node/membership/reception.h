@@ -26,7 +26,7 @@ class JoinHandler {
   };
   JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, Peers peers);
 
-  std::string Answer(std::string_view question);  // empty: this member cannot say now
+  std::string HandleRequest(std::string_view question);  // empty: this member cannot say now
 
  private:
   JoinHost Known(const JoinRequest& asking) const;

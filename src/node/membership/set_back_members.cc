@@ -9,7 +9,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kFirstWarningDelayNs = 5'000'000'000;
-constexpr std::uint64_t kSayAgainNs = 60'000'000'000;
+constexpr std::uint64_t kWarningIntervalNs = 60'000'000'000;
 constexpr std::uint64_t kIdMask = ~(std::uint64_t{1} << 63);  // etcd's clients print ids as signed numbers at times
 
 }  // namespace
@@ -43,13 +43,13 @@ void MemberReplacer::Tick(std::uint64_t now_ns) {
   const std::vector<coord::MemberInfo> members = Find();
   if (members.empty() || proposing_) return;
   if (!HasLeader()) {
-    if (say_ns_ == 0) say_ns_ = now_ns + kFirstWarningDelayNs;  // an election may be all that it takes
-    if (now_ns < say_ns_) return;
-    say_ns_ = now_ns + kSayAgainNs;
+    if (next_warning_ns_ == 0) next_warning_ns_ = now_ns + kFirstWarningDelayNs;  // an election may be all that it takes
+    if (now_ns < next_warning_ns_) return;
+    next_warning_ns_ = now_ns + kWarningIntervalNs;
     for (const coord::MemberInfo& member : members) LogWarn(Describe(member));
     return;
   }
-  say_ns_ = 0;
+  next_warning_ns_ = 0;
   if (machine_.feature_level() < coord::kMembersLevel) return;
   Replace(members.front(), "was set back");
 }

@@ -37,7 +37,7 @@ class MemberReplacer {
   replica::Group& group_;
   env::Random& random_;
   bool proposing_ = false;
-  std::uint64_t say_ns_ = 0;  // when to say again that it waits
+  std::uint64_t next_warning_ns_ = 0;  // when to say again that it waits
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -22,11 +22,11 @@ constexpr auto kMoreTimeEvery = std::chrono::seconds(5);
 constexpr std::string_view kMoreTime = "EXTEND_TIMEOUT_USEC=30000000";
 
 // Gone from the environment afterwards.
-std::string TakeVariable(const char* name) {
+std::string ConsumeEnvVariable(const char* name) {
   const char* const value = std::getenv(name);
-  std::string taken = value == nullptr ? "" : value;
+  std::string result = value == nullptr ? "" : value;
   ::unsetenv(name);
-  return taken;
+  return result;
 }
 
 std::optional<std::uint64_t> ReadNumber(const std::string& digits) {
@@ -54,9 +54,9 @@ int Connect(const std::string& name) {
 }  // namespace
 
 ServiceManager::ServiceManager() {
-  const std::string name = TakeVariable("NOTIFY_SOCKET");
-  const std::optional<std::uint64_t> watchdog_us = ReadNumber(TakeVariable("WATCHDOG_USEC"));
-  const std::string watched = TakeVariable("WATCHDOG_PID");
+  const std::string name = ConsumeEnvVariable("NOTIFY_SOCKET");
+  const std::optional<std::uint64_t> watchdog_us = ReadNumber(ConsumeEnvVariable("WATCHDOG_USEC"));
+  const std::string watched = ConsumeEnvVariable("WATCHDOG_PID");
   if (name.empty()) return;
   socket_ = Connect(name);
   if (!listens()) LogWarn("NOTIFY_SOCKET names no socket that can be reached: " + name);
@@ -71,7 +71,7 @@ bool ServiceManager::Send(std::string_view lines) const {
   return !listens() || ::send(socket_, lines.data(), lines.size(), MSG_NOSIGNAL | MSG_DONTWAIT) >= 0;
 }
 
-void ServiceManager::Say(const std::string& status) {
+void ServiceManager::NotifyStatus(const std::string& status) {
   if (!listens() || stopping_ || (status == status_ && !ready_untold_)) return;
   std::string line = status;
   std::replace(line.begin(), line.end(), '\n', ' ');
@@ -82,7 +82,7 @@ void ServiceManager::Say(const std::string& status) {
 
 void ServiceManager::Ready() {
   ready_untold_ = true;
-  Say(status_);
+  NotifyStatus(status_);
 }
 
 void ServiceManager::Stopping() {

@@ -26,7 +26,7 @@ class ServiceManager {
   ServiceManager& operator=(const ServiceManager&) = delete;
 
   bool listens() const { return socket_ >= 0; }
-  void Say(const std::string& status);  // told when it is another than the last
+  void NotifyStatus(const std::string& status);  // told when it is another than the last
   void Ready();                         // with the last status
   void Stopping();                      // the last status
   // From then on, as often as the manager wants to hear it, while `executor` turns.

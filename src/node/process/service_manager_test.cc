@@ -35,7 +35,7 @@ class Systemd {
     ::close(fd_);
     if (!path_.empty()) ::unlink(path_.c_str());
   }
-  std::string Hear(int flags = 0) const {
+  std::string Receive(int flags = 0) const {
     char buffer[4096];
     const ssize_t size = ::recv(fd_, buffer, sizeof buffer, flags);
     return size < 0 ? "nothing" : std::string(buffer, static_cast<std::size_t>(size));
@@ -55,19 +55,19 @@ TEST(ServiceManagerTest, HearsWhatTheServerDoesOnAnySocket) {
     const Systemd systemd(FreeName(first, "notify"));
     ServiceManager manager;
     ASSERT_TRUE(manager.listens());
-    manager.Say("reading\nthe log");
-    manager.Say("reading\nthe log");
-    manager.Say("waits for a leader");
+    manager.NotifyStatus("reading\nthe log");
+    manager.NotifyStatus("reading\nthe log");
+    manager.NotifyStatus("waits for a leader");
     manager.Ready();
-    manager.Say("serves");
+    manager.NotifyStatus("serves");
     manager.Stopping();
-    manager.Say("serves still");
-    EXPECT_EQ(systemd.Hear(), "STATUS=reading the log");
-    EXPECT_EQ(systemd.Hear(), "STATUS=waits for a leader");
-    EXPECT_EQ(systemd.Hear(), "READY=1\nSTATUS=waits for a leader");
-    EXPECT_EQ(systemd.Hear(), "STATUS=serves");
-    EXPECT_EQ(systemd.Hear(), "STOPPING=1\nSTATUS=stopping");
-    EXPECT_EQ(systemd.Hear(MSG_DONTWAIT), "nothing");
+    manager.NotifyStatus("serves still");
+    EXPECT_EQ(systemd.Receive(), "STATUS=reading the log");
+    EXPECT_EQ(systemd.Receive(), "STATUS=waits for a leader");
+    EXPECT_EQ(systemd.Receive(), "READY=1\nSTATUS=waits for a leader");
+    EXPECT_EQ(systemd.Receive(), "STATUS=serves");
+    EXPECT_EQ(systemd.Receive(), "STOPPING=1\nSTATUS=stopping");
+    EXPECT_EQ(systemd.Receive(MSG_DONTWAIT), "nothing");
   }
 }
 
@@ -81,7 +81,7 @@ TEST(ServiceManagerTest, IsNobodyElsesBusiness) {
     for (const char* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"}) EXPECT_EQ(std::getenv(name), nullptr);
     manager.Watch(executor);
   }
-  EXPECT_EQ(systemd.Hear(MSG_DONTWAIT), "nothing");
+  EXPECT_EQ(systemd.Receive(MSG_DONTWAIT), "nothing");
   ServiceManager none;
   EXPECT_FALSE(none.listens());
   none.Ready();
@@ -98,29 +98,29 @@ TEST(ServiceManagerTest, WatchesAsLongAsTheLoopTurns) {
   ServiceManager manager;
   env::AsioExecutor executor;
   manager.Watch(executor);
-  EXPECT_EQ(systemd.Hear(), "WATCHDOG=1");
-  EXPECT_EQ(systemd.Hear(MSG_DONTWAIT), "nothing");
+  EXPECT_EQ(systemd.Receive(), "WATCHDOG=1");
+  EXPECT_EQ(systemd.Receive(MSG_DONTWAIT), "nothing");
   executor.After(20'000'000, [&] { executor.Stop(); });
   executor.Run();
-  EXPECT_EQ(systemd.Hear(), "WATCHDOG=1");
+  EXPECT_EQ(systemd.Receive(), "WATCHDOG=1");
 }
 
 TEST(ServiceManagerTest, GivesMoreTimeToWhoIsAtWork) {
   const Systemd systemd(FreeName('@', "work"));
   const ServiceManager manager;
   const ServiceManager::AtWork work(manager);
-  EXPECT_EQ(systemd.Hear(), "EXTEND_TIMEOUT_USEC=30000000");
+  EXPECT_EQ(systemd.Receive(), "EXTEND_TIMEOUT_USEC=30000000");
 }
 
 TEST(ServiceManagerTest, DoesNotHoldTheServerUpWhenItDoesNotRead) {
   const Systemd systemd(FreeName('@', "deaf"));
   ServiceManager manager;
-  for (int i = 0; i < 10'000; ++i) manager.Say(std::to_string(i));
+  for (int i = 0; i < 10'000; ++i) manager.NotifyStatus(std::to_string(i));
   manager.Ready();
-  while (systemd.Hear(MSG_DONTWAIT) != "nothing") {
+  while (systemd.Receive(MSG_DONTWAIT) != "nothing") {
   }
-  manager.Say("waits");
-  EXPECT_EQ(systemd.Hear(), "READY=1\nSTATUS=waits") << "told again, since it was not heard";
+  manager.NotifyStatus("waits");
+  EXPECT_EQ(systemd.Receive(), "READY=1\nSTATUS=waits") << "told again, since it was not heard";
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ void CheckRunner::Tick() {
   const coord::consul::Store& store = host_.machine().consul().store();
   const coord::ClusterView cluster = backend_.cluster();
   const bool leads = cluster.leader == cluster.self;
-  if (sharing_.Follow(store) || leads != leads_ || IndexOfCatalog(store) != surveyed_) {
+  if (sharing_.Refresh(store) || leads != leads_ || IndexOfCatalog(store) != surveyed_) {
     leads_ = leads;
     Survey(store);
   }

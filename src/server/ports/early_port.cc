@@ -40,7 +40,7 @@ EarlyPort::~EarlyPort() {
   thread_.join();
 }
 
-void EarlyPort::Say(const std::string& what) {
+void EarlyPort::SetStatus(const std::string& what) {
   executor_.Post([this, what] { front_.Say(what); });
 }
 

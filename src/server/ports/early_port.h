@@ -19,7 +19,7 @@ class EarlyPort {
   // On the admin port, and on those for probes that are in the clear.
   explicit EarlyPort(const ServeConfig& config);
   ~EarlyPort();
-  void Say(const std::string& what);  // as Front's
+  void SetStatus(const std::string& what);  // as Front's
 
  private:
   env::AsioExecutor executor_;

@@ -89,10 +89,10 @@ void Serving::Announce() const {
   }
 }
 
-void Serving::Look(std::uint64_t now) {
-  reactors_->Look(now);
+void Serving::Poll(std::uint64_t now) {
+  reactors_->Poll(now);
   access_->Poll(now);
-  health_reporter_->Look(now);
+  health_reporter_->Poll(now);
   leaders_.See(member_->host.group().leadership().leader.value_or(ReplicaId()));
   peer_times_.Look(now, member_->transport);
   if (!quarantined()) space_endpoints_->Tick();

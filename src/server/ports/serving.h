@@ -54,14 +54,14 @@ class Serving {
 
   Status ReadFiles();  // that its flags name
   Status Bind();       // probes are answered from here on, with what Say has said
-  void Say(const std::string& words) { fronts_.admin.Say(words); }
+  void SetStartupStatus(const std::string& words) { fronts_.admin.Say(words); }
   Status Open(Running member);
   env::TransportListener& listener() { return health_reporter_->listener(); }  // in front of group 1
   Status StartDrivers();
   void Announce() const;
 
   Reactors& reactors() { return *reactors_; }
-  void Look(std::uint64_t now);  // about every 100 ms
+  void Poll(std::uint64_t now);  // about every 100 ms
   void NoteJoiner(const HostPort& peer);
   std::vector<std::string> Problems() const { return space_endpoints_->Problems(); }
 

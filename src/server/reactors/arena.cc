@@ -13,18 +13,18 @@ namespace {
 constexpr std::uint64_t kDecayNs = 1'000'000'000;
 
 // An arena gives pages back only while it is used, and an edge without clients does nothing.
-void KeepDecaying(env::Executor& executor, unsigned arena) {
+void DecayPeriodically(env::Executor& executor, unsigned arena) {
   mallctl(std::string("arena.").append(std::to_string(arena)).append(".decay").c_str(), nullptr, nullptr, nullptr, 0);
-  executor.After(kDecayNs, [&executor, arena] { KeepDecaying(executor, arena); });
+  executor.After(kDecayNs, [&executor, arena] { DecayPeriodically(executor, arena); });
 }
 
 }  // namespace
 
-void TakeOwnArena(env::Executor& executor) {
+void UseDedicatedArena(env::Executor& executor) {
   unsigned arena = 0;
   std::size_t size = sizeof arena;
   if (mallctl == nullptr || mallctl("arenas.create", &arena, &size, nullptr, 0) != 0) return;
-  if (mallctl("thread.arena", nullptr, nullptr, &arena, size) == 0) KeepDecaying(executor, arena);
+  if (mallctl("thread.arena", nullptr, nullptr, &arena, size) == 0) DecayPeriodically(executor, arena);
 }
 
 }  // namespace quorate::server

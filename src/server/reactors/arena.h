@@ -8,6 +8,6 @@
 namespace quorate::server {
 
 // From now on the calling thread allocates from an arena of its own. Without jemalloc nothing happens.
-void TakeOwnArena(env::Executor& executor);
+void UseDedicatedArena(env::Executor& executor);
 
 }  // namespace quorate::server

@@ -33,7 +33,7 @@ WorkerThread::WorkerThread(std::size_t number, edge::MainThreadHub& hub, net::Li
 std::thread::native_handle_type WorkerThread::Start(const std::string& name) {
   thread_ = std::thread([this, name] {
     ::pthread_setname_np(::pthread_self(), name.c_str());
-    TakeOwnArena(executor_);
+    UseDedicatedArena(executor_);
     executor_.Run();
   });
   return thread_.native_handle();

@@ -12,10 +12,10 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kLookEveryNs = 1'000'000'000;
+constexpr std::uint64_t kSampleIntervalNs = 1'000'000'000;
 constexpr double kAtItsLimit = 0.9;
-constexpr std::uint64_t kSayAfterSeconds = 10;
-constexpr std::uint64_t kSayAgainSeconds = 600;
+constexpr std::uint64_t kLogAfterSeconds = 10;
+constexpr std::uint64_t kLogIntervalSeconds = 600;
 
 std::uint64_t CpuNs(clockid_t clock) {
   timespec time{};
@@ -26,7 +26,7 @@ std::uint64_t CpuNs(clockid_t clock) {
 }  // namespace
 
 Reactors::Reactors(coord::Backend& group, env::Executor& executor, net::Listener* port)
-    : executor_(executor), hub_(group, executor), port_(port), looked_ns_(net::Reactor::NowNs()) {
+    : executor_(executor), hub_(group, executor), port_(port), last_sample_ns_(net::Reactor::NowNs()) {
   AddThread("home", ::pthread_self());
 }
 
@@ -82,21 +82,21 @@ bool Reactors::LagWithEvents() {
   return std::ranges::any_of(workers_, [](const auto& worker) { return worker->LagsWithEvents(); });
 }
 
-void Reactors::Look(std::uint64_t now_ns) {
+void Reactors::Poll(std::uint64_t now_ns) {
   Publish();
-  if (now_ns < looked_ns_ + kLookEveryNs) return;
-  const auto passed = static_cast<double>(now_ns - std::exchange(looked_ns_, now_ns));
+  if (now_ns < last_sample_ns_ + kSampleIntervalNs) return;
+  const auto passed = static_cast<double>(now_ns - std::exchange(last_sample_ns_, now_ns));
   for (Thread& thread : threads_) {
     const std::uint64_t before = std::exchange(thread.busy_ns, CpuNs(thread.clock));
     thread.busy = std::min(1.0, static_cast<double>(thread.busy_ns - before) / passed);
   }
-  SayWhenBusy();
+  LogIfSaturated();
 }
 
-void Reactors::SayWhenBusy() {
+void Reactors::LogIfSaturated() {
   const bool any = std::ranges::any_of(threads_, [](const Thread& thread) { return thread.busy >= kAtItsLimit; });
   busy_seconds_ = any ? busy_seconds_ + 1 : 0;
-  if (busy_seconds_ % kSayAgainSeconds != kSayAfterSeconds) return;
+  if (busy_seconds_ % kLogIntervalSeconds != kLogAfterSeconds) return;
   std::string line = "a reactor is at its limit:";
   for (const Thread& thread : threads_) {
     line.append(" ").append(thread.name).append(" ").append(std::to_string(static_cast<int>(100 * thread.busy)));

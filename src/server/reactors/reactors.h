@@ -44,7 +44,7 @@ class Reactors final : public ThreadCounters {
     if (!workers_.empty()) hub_.Publish();
   }
   bool LagWithEvents();             // any edge (worker/watch_feed.h)
-  void Look(std::uint64_t now_ns);  // several times a second
+  void Poll(std::uint64_t now_ns);  // several times a second
 
   void Count(std::function<void()> done) override;
   bool has_port() const override { return port_ != nullptr; }
@@ -53,14 +53,14 @@ class Reactors final : public ThreadCounters {
 
  private:
   void AddThread(std::string name, pthread_t thread);
-  void SayWhenBusy();
+  void LogIfSaturated();
 
   env::Executor& executor_;
   edge::MainThreadHub hub_;
   net::Listener* const port_;
   std::vector<std::unique_ptr<WorkerThread>> workers_;
   std::vector<Thread> threads_;  // home, then the edges
-  std::uint64_t looked_ns_ = 0;
+  std::uint64_t last_sample_ns_ = 0;
   std::uint64_t busy_seconds_ = 0;  // in a row, in which one was at its limit
   std::unique_ptr<StallMonitor> stalls_;
 };

@@ -32,10 +32,10 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
   }
 
   void Tick() override {
-    relay_.Look();
+    relay_.Poll();
     if (++ticks_ % kTicksPerSecond != 0) return;
-    registry_.Look();
-    services_.Look();
+    registry_.Sweep();
+    services_.Sweep();
     if (ports_.TryAgain()) OnPortsChanged();
     WakeConsuls();
   }
@@ -67,15 +67,15 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private fleet::ReplicaSe
   }
 
   void OnTableChanged() override {
-    registry_.Look();
-    ports_.Follow(context_.table());
+    registry_.Sweep();
+    ports_.Reconcile(context_.table());
     OnPortsChanged();
   }
 
   void OnPortsChanged() {
     const std::vector<SpaceAddress> open = ports_.open();
-    if (advertised_urls_.Show(open)) relay_.ReannounceUrls();
-    relay_.Look();
+    if (advertised_urls_.UpdateLocal(open)) relay_.ReannounceUrls();
+    relay_.Poll();
     consuls_.clear();
     for (const SpaceAddress& to : open) {
       const coord::Space* row = context_.table().Named(to.space);

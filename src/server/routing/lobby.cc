@@ -7,7 +7,7 @@
 namespace quorate::server::spaces {
 namespace {
 
-constexpr std::uint64_t kLeaseKeptNs = 5'000'000'000;
+constexpr std::uint64_t kHandleRetentionNs = 5'000'000'000;
 
 }  // namespace
 
@@ -24,13 +24,13 @@ void SpaceRegistry::Enter(const std::string& name, std::function<void(Entered)> 
   });
 }
 
-void SpaceRegistry::Look() {
+void SpaceRegistry::Sweep() {
   const std::uint64_t now_ns = context_.now_ns();
   std::erase_if(leases_, [&](const auto& each) {
     const auto& [group, lease] = each;
     const coord::Space* row = context_.table().Find(group);
     if (row == nullptr || row->phase > coord::Space::Phase::kServing) lease->deleted = true;
-    return lease.use_count() == 1 && now_ns >= lease->entered_ns + kLeaseKeptNs;
+    return lease.use_count() == 1 && now_ns >= lease->entered_ns + kHandleRetentionNs;
   });
 }
 

@@ -38,7 +38,7 @@ class SpaceRegistry {
   // Once a copy has said who leads, or none could be reached in time; often from inside. REQUIRES another name than
   // default.
   void Enter(const std::string& name, std::function<void(Entered)> done);
-  void Look();  // at the table, and at who is still needed
+  void Sweep();  // at the table, and at who is still needed
   std::size_t size() const { return leases_.size(); }
   const std::vector<std::string>& domains() const { return domains_; }  // --space-domain; any thread
 

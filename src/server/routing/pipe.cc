@@ -4,11 +4,11 @@
 
 namespace quorate::server::spaces {
 
-void Pipe::Hear(Word word, std::string_view data) {
+void Pipe::OnMessage(Word word, std::string_view data) {
   if (word == Word::kEnd || word == Word::kClose || input_.size() + data.size() > kWindowBytes) input_ended_ = true;
   if (word == Word::kData && !input_ended_) input_.append(data);
-  if (word == Word::kTaken) in_flight_bytes_ -= std::min(in_flight_bytes_, kTakenBytes);
-  if (word == Word::kClose) say_ = nullptr;
+  if (word == Word::kAck) in_flight_bytes_ -= std::min(in_flight_bytes_, kAckBytes);
+  if (word == Word::kClose) send_ = nullptr;
   Wake();
 }
 
@@ -17,14 +17,14 @@ net::IoResult Pipe::Read(std::span<char> into) {
   const std::size_t bytes = input_.copy(into.data(), into.size());
   input_.erase(0, bytes);
   if (input_.empty()) input_.shrink_to_fit();
-  for (taken_ += bytes; taken_ >= kTakenBytes && !broken(); taken_ -= kTakenBytes) say_(Word::kTaken, {});
+  for (unacked_read_bytes_ += bytes; unacked_read_bytes_ >= kAckBytes && !broken(); unacked_read_bytes_ -= kAckBytes) send_(Word::kAck, {});
   return {.bytes = bytes};
 }
 
 net::IoResult Pipe::Write(std::string_view from) {
   if (broken()) return {net::IoResult::State::kClosed};
   const std::string_view part = from.substr(0, kWindowBytes - in_flight_bytes_);
-  if (!part.empty()) say_(Word::kData, part);
+  if (!part.empty()) send_(Word::kData, part);
   in_flight_bytes_ += part.size();
   return {part.size() < from.size() ? net::IoResult::State::kWouldBlock : net::IoResult::State::kOk, part.size()};
 }
@@ -40,22 +40,22 @@ void Pipe::WaitWritable(std::shared_ptr<net::StreamEvents> events) {
 }
 
 bool Pipe::EndWrites() {
-  if (!broken()) say_(Word::kEnd, {});
+  if (!broken()) send_(Word::kEnd, {});
   return true;
 }
 
 void Pipe::Close() {
   open_.reset();
-  if (!broken()) say_(Word::kClose, {});
-  Hear(Word::kClose, {});  // who waits may own this, and is let go from the loop
+  if (!broken()) send_(Word::kClose, {});
+  OnMessage(Word::kClose, {});  // who waits may own this, and is let go from the loop
 }
 
 void Pipe::Wake() {
-  if (!input_.empty() || input_ended_) Tell(std::move(reader_), &net::StreamEvents::OnReadable);
-  if (in_flight_bytes_ < kWindowBytes || broken()) Tell(std::move(writer_), &net::StreamEvents::OnWritable);
+  if (!input_.empty() || input_ended_) PostEvent(std::move(reader_), &net::StreamEvents::OnReadable);
+  if (in_flight_bytes_ < kWindowBytes || broken()) PostEvent(std::move(writer_), &net::StreamEvents::OnWritable);
 }
 
-void Pipe::Tell(std::shared_ptr<net::StreamEvents> who, void (net::StreamEvents::*what)()) {
+void Pipe::PostEvent(std::shared_ptr<net::StreamEvents> who, void (net::StreamEvents::*what)()) {
   if (who == nullptr) return;
   executor_.Post([who = std::move(who), what, open = std::weak_ptr(open_)] {
     if (!open.expired()) (*who.*what)();

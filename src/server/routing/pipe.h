@@ -17,15 +17,15 @@ namespace quorate::server::spaces {
 
 class Pipe final : public net::Stream {
  public:
-  enum class Word : std::uint8_t { kData = 1, kTaken = 2, kEnd = 3, kClose = 4 };  // on the wire
-  using Say = std::function<void(Word, std::string_view data)>;
+  enum class Word : std::uint8_t { kData = 1, kAck = 2, kEnd = 3, kClose = 4 };  // on the wire
+  using SendFn = std::function<void(Word, std::string_view data)>;
 
-  Pipe(env::Executor& executor, std::string peer, Say say)
-      : executor_(executor), peer_(std::move(peer)), say_(std::move(say)) {}
+  Pipe(env::Executor& executor, std::string peer, SendFn send)
+      : executor_(executor), peer_(std::move(peer)), send_(std::move(send)) {}
   ~Pipe() override { Close(); }
 
-  void Hear(Word word, std::string_view data);  // after kClose it says nothing more
-  bool broken() const { return !say_; }
+  void OnMessage(Word word, std::string_view data);  // after kClose it says nothing more
+  bool broken() const { return !send_; }
 
   net::IoResult Read(std::span<char> into) override;
   net::IoResult Write(std::string_view from) override;
@@ -36,18 +36,18 @@ class Pipe final : public net::Stream {
   std::string peer() const override { return peer_; }
 
  private:
-  static constexpr std::size_t kTakenBytes = 32 << 10;  // that one kTaken stands for
-  static constexpr std::size_t kWindowBytes = 4 * kTakenBytes;
+  static constexpr std::size_t kAckBytes = 32 << 10;  // that one kTaken stands for
+  static constexpr std::size_t kWindowBytes = 4 * kAckBytes;
 
   void Wake();
-  void Tell(std::shared_ptr<net::StreamEvents> who, void (net::StreamEvents::*what)());
+  void PostEvent(std::shared_ptr<net::StreamEvents> who, void (net::StreamEvents::*what)());
 
   env::Executor& executor_;
   const std::string peer_;
-  Say say_;
+  SendFn send_;
   std::string input_;
   bool input_ended_ = false;
-  std::size_t in_flight_bytes_ = 0, taken_ = 0;
+  std::size_t in_flight_bytes_ = 0, unacked_read_bytes_ = 0;
   std::shared_ptr<net::StreamEvents> reader_, writer_;
   std::shared_ptr<const bool> open_ = std::make_shared<const bool>(true);
 };

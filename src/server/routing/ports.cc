@@ -40,7 +40,7 @@ std::vector<ClientAddress> Ports::AddressesOf(const coord::SpacePort& port) cons
   return addresses;
 }
 
-void Ports::Follow(const coord::SpaceTable& table) {
+void Ports::Reconcile(const coord::SpaceTable& table) {
   std::map<std::string, Port> wanted;
   for (const auto& [group, space] : table.all()) {
     if (space.phase != coord::Space::Phase::kServing) continue;
@@ -72,15 +72,15 @@ Status Ports::Open(Port& port) {
     return Status(why.code(), "space " + port.to.space + ": " + why.message());
   };
   if (wire == PortWire::kDns) {
-    port.datagrams = std::make_unique<consul::Datagrams>(reactor_, std::bind_front(&Relay::Ask, &relay_, space));
+    port.datagrams = std::make_unique<consul::Datagrams>(reactor_, std::bind_front(&Relay::ForwardDnsQuery, &relay_, space));
     if (const Status bound = port.datagrams->Listen(address.at); !bound.ok()) return failed(bound);
   }
-  net::Listener::Take take;
-  if (wire != PortWire::kEtcd) take = std::bind_front(&Relay::Take, &relay_, space, wire);
+  net::Listener::Take on_accept;
+  if (wire != PortWire::kEtcd) on_accept = std::bind_front(&Relay::Accept, &relay_, space, wire);
   std::shared_ptr<env::TlsContext> tls;
   if (address.tls) tls = wire == PortWire::kZooKeeper ? config_.zookeeper->access.tls : tls_;
   Result<std::shared_ptr<net::Address>> added =
-      listener_.Add(address.at.host, address.at.port, std::move(tls), space, std::move(take));
+      listener_.Add(address.at.host, address.at.port, std::move(tls), space, std::move(on_accept));
   if (!added.ok()) return failed(added.status());
   port.address = *std::move(added);
   LogInfo(TitleOfPort(port.to));

@@ -23,7 +23,7 @@ class Ports {
       : config_(config), reactor_(reactor), listener_(listener), tls_(std::move(tls)), relay_(relay) {}
 
   Status OpenThoseOfFlags();
-  void Follow(const coord::SpaceTable& table);
+  void Reconcile(const coord::SpaceTable& table);
   bool TryAgain();  // whether one more is open
   std::vector<SpaceAddress> open() const;
   std::vector<std::string> Problems() const;

@@ -10,11 +10,11 @@ enum class Relayed : std::uint8_t {
   kOpen = 1,      // SpacePort::Wire, the client's address, its certificate's subject
   kOfPipe = 2,    // Pipe::Word, data
   kQuestion = 3,  // a datagram, its sender's address
-  kAnswer = 4,    // a datagram
+  kDnsReply = 4,    // a datagram
   kAdvertisedUrls = 5,     // Signs::own
 };
 
-constexpr std::uint64_t kQuestionKeptNs = 2'000'000'000;
+constexpr std::uint64_t kDnsQueryTimeoutNs = 2'000'000'000;
 
 }  // namespace
 
@@ -22,12 +22,12 @@ using fleet::remote::Encode;
 
 Relay::~Relay() {
   while (!splices_.empty()) (*splices_.begin())->Close();
-  while (!pipes_.empty()) Hear(pipes_.begin()->first, Pipe::Word::kClose, {});
+  while (!pipes_.empty()) DeliverToStream(pipes_.begin()->first, Pipe::Word::kClose, {});
 }
 
 // ---- connections
 
-void Relay::Take(const std::string& space, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> client) {
+void Relay::Accept(const std::string& space, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> client) {
   const auto fresh =
       std::make_shared<Splice>(parts_.reactor, std::move(client), [this](const auto& over) { splices_.erase(over); });
   splices_.insert(fresh);
@@ -49,38 +49,38 @@ void Relay::Lead(Splice& splice, GroupId group, coord::SpacePort::Wire wire) {
 }
 
 std::unique_ptr<Pipe> Relay::MakePipe(Name name, GroupId group, std::string peer) {
-  const auto say = [this, name, group](Pipe::Word word, std::string_view data) {
+  const auto send = [this, name, group](Pipe::Word word, std::string_view data) {
     mux_.Send(name.first, group, Encode(Relayed::kOfPipe, name.second, word).append(data));
     if (word == Pipe::Word::kClose) pipes_.erase(name);
   };
-  auto pipe = std::make_unique<Pipe>(parts_.context.node.executor, std::move(peer), say);
+  auto pipe = std::make_unique<Pipe>(parts_.context.node.executor, std::move(peer), send);
   pipes_[name] = {group, pipe.get()};
   return pipe;
 }
 
-void Relay::Hear(Name name, Pipe::Word word, std::string_view data) {
+void Relay::DeliverToStream(Name name, Pipe::Word word, std::string_view data) {
   const auto found = pipes_.find(name);
   if (found == pipes_.end()) return;
-  found->second.second->Hear(word, data);
+  found->second.second->OnMessage(word, data);
   if (word == Pipe::Word::kClose) pipes_.erase(found);
 }
 
 // ---- datagrams
 
-void Relay::Ask(const std::string& space, std::string_view question, const net::IpAddress& from, Reply reply) {
-  parts_.registry.Enter(space, [this, asked = std::string(question), sender = std::string(from.bytes()),
+void Relay::ForwardDnsQuery(const std::string& space, std::string_view question, const net::IpAddress& from, Reply reply) {
+  parts_.registry.Enter(space, [this, datagram = std::string(question), sender = std::string(from.bytes()),
                              reply = std::move(reply)](const SpaceRegistry::Entered& lease) {
     if (!lease.ok()) return;
     const GroupId group = (*lease)->group;
     const ReplicaId node = parts_.backends.ServedBy(group);
-    if (node == parts_.context.self) return reply(Answer(group, asked, sender));
+    if (node == parts_.context.self) return reply(AnswerDnsQuery(group, datagram, sender));
     if (!mux_.HasCapacity(node, group)) return;
     questions_[last_id_ += 2] = {parts_.context.now_ns(), reply};
-    mux_.Send(node, group, Encode(Relayed::kQuestion, last_id_, asked, sender));
+    mux_.Send(node, group, Encode(Relayed::kQuestion, last_id_, datagram, sender));
   });
 }
 
-std::string Relay::Answer(GroupId group, std::string_view question, std::string_view from) const {
+std::string Relay::AnswerDnsQuery(GroupId group, std::string_view question, std::string_view from) const {
   const std::optional<net::IpAddress> sender = net::IpAddress::OfBytes(from);
   consul::Port* port = parts_.services.Consul(group);
   return port != nullptr && sender ? port->AnswerDatagram(question, *sender) : "";
@@ -98,10 +98,10 @@ void Relay::OnMessage(ReplicaId node, GroupId group, const Bytes& message) {
   if (auto wire = coord::SpacePort::Wire::kDns; kind == Relayed::kOpen && in.Get(&wire, &from, &text)) {
     if (id % 2 == 0 && !pipes_.contains(name)) parts_.services.Serve(group, wire, MakePipe(name, group, from), text);
   } else if (auto word = Pipe::Word::kClose; kind == Relayed::kOfPipe && in.Get(&word)) {
-    Hear(name, word, in.in()->rest());
+    DeliverToStream(name, word, in.in()->rest());
   } else if (kind == Relayed::kQuestion && in.Get(&text, &from) && mux_.HasCapacity(node, group)) {
-    mux_.Send(node, group, Encode(Relayed::kAnswer, id, Answer(group, text, from)));
-  } else if (kind == Relayed::kAnswer && in.Get(&text)) {
+    mux_.Send(node, group, Encode(Relayed::kDnsReply, id, AnswerDnsQuery(group, text, from)));
+  } else if (kind == Relayed::kDnsReply && in.Get(&text)) {
     if (const auto question = questions_.extract(id)) question.mapped().reply(text);
   } else if (std::vector<std::string> urls; kind == Relayed::kAdvertisedUrls && in.Get(&urls)) {
     parts_.advertised_urls.Learn(node, std::move(urls));
@@ -110,25 +110,25 @@ void Relay::OnMessage(ReplicaId node, GroupId group, const Bytes& message) {
 
 void Relay::OnLost(ReplicaId node) {
   OnSilent(node);
-  shown_to_.erase(node);
+  announced_to_.erase(node);
 }
 
 void Relay::OnSilent(ReplicaId node) {
   for (auto at = pipes_.lower_bound({node, 0}); at != pipes_.end() && at->first.first == node;) {
     const auto [name, pipe] = *at++;
     mux_.Send(node, pipe.first, Encode(Relayed::kOfPipe, name.second, Pipe::Word::kClose));  // for when it is back
-    Hear(name, Pipe::Word::kClose, {});
+    DeliverToStream(name, Pipe::Word::kClose, {});
   }
 }
 
-void Relay::Look() {
+void Relay::Poll() {
   const fleet::SpaceContext& context = parts_.context;
-  while (!questions_.empty() && questions_.begin()->second.asked_ns + kQuestionKeptNs < context.now_ns()) {
+  while (!questions_.empty() && questions_.begin()->second.sent_ns + kDnsQueryTimeoutNs < context.now_ns()) {
     questions_.erase(questions_.begin());
   }
   if (context.table().all().empty()) return;  // an older build may be among them
   for (const auto& [node_tag, peer] : context.router.peers()) {
-    if (!peer.link || !shown_to_.insert(peer.node).second) continue;
+    if (!peer.link || !announced_to_.insert(peer.node).second) continue;
     mux_.Send(peer.node, coord::kSystemGroup, Encode(Relayed::kAdvertisedUrls, fleet::remote::kNoId, parts_.advertised_urls.own()));
   }
 }

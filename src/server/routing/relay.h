@@ -36,15 +36,15 @@ class Relay final : private fleet::remote::FairMux::Receiver {
   explicit Relay(const Parts& parts) : parts_(parts) {}
   ~Relay() override;
 
-  void Take(const std::string& space, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> client);
-  void Ask(const std::string& space, std::string_view question, const net::IpAddress& from, Reply reply);  // of DNS
-  void Look();
-  void ReannounceUrls() { shown_to_.clear(); }
+  void Accept(const std::string& space, coord::SpacePort::Wire wire, std::unique_ptr<net::Stream> client);
+  void ForwardDnsQuery(const std::string& space, std::string_view question, const net::IpAddress& from, Reply reply);  // of DNS
+  void Poll();
+  void ReannounceUrls() { announced_to_.clear(); }
 
  private:
   using Name = std::pair<ReplicaId, std::uint64_t>;  // of a pipe: even where it was opened, odd at its other end
   struct Question {
-    std::uint64_t asked_ns = 0;
+    std::uint64_t sent_ns = 0;
     Reply reply;
   };
 
@@ -53,15 +53,15 @@ class Relay final : private fleet::remote::FairMux::Receiver {
   void OnSilent(ReplicaId node) override;
   void Lead(Splice& splice, GroupId group, coord::SpacePort::Wire wire);
   std::unique_ptr<Pipe> MakePipe(Name name, GroupId group, std::string peer);
-  void Hear(Name name, Pipe::Word word, std::string_view data);
-  std::string Answer(GroupId group, std::string_view question, std::string_view from) const;
+  void DeliverToStream(Name name, Pipe::Word word, std::string_view data);
+  std::string AnswerDnsQuery(GroupId group, std::string_view question, std::string_view from) const;
 
   const Parts parts_;
   fleet::remote::FairMux mux_{parts_.context.router, fleet::Channel::kRelay, parts_.context.node.executor, *this};
   std::set<std::shared_ptr<Splice>> splices_;
   std::map<Name, std::pair<GroupId, Pipe*>> pipes_;
   std::map<std::uint64_t, Question> questions_;
-  std::set<ReplicaId> shown_to_;  // this node's signs
+  std::set<ReplicaId> announced_to_;  // this node's signs
   std::uint64_t last_id_ = 0;
 };
 

@@ -44,7 +44,7 @@ bool SpaceServices::IsHere(GroupId group) const {
 SpaceServices::Services* SpaceServices::Open(GroupId group) {
   const fleet::Replica* replica = manager_.replicas().Find(group);
   if (replica == nullptr) return nullptr;
-  Services fresh{replica->strand().Keep(), backends_.Find(group)};
+  Services fresh{replica->strand().Pin(), backends_.Find(group)};
   return IsHere(group) ? &services_.try_emplace(group, std::move(fresh)).first->second : nullptr;
 }
 
@@ -79,7 +79,7 @@ void SpaceServices::Review(GroupId group) {
 }
 
 // Consul's stays: it runs checks.
-void SpaceServices::Look() {
+void SpaceServices::Sweep() {
   for (auto at = services_.begin(); at != services_.end();) {
     Services& services = at->second;
     if (services.zookeeper != nullptr && services.zookeeper->connections() == 0) services.zookeeper.reset();

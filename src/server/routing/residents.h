@@ -28,7 +28,7 @@ class SpaceServices {
              const std::string& subject);
   consul::Port* Consul(GroupId group);  // null: it is not served from here
   void Review(GroupId group);           // its route may have changed
-  void Look();                          // at the table, and at who is still needed
+  void Sweep();                          // at the table, and at who is still needed
 
  private:
   struct Services {

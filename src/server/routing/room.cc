@@ -150,10 +150,10 @@ std::unique_ptr<net::CallHandler> SpaceFrontend::Open(std::string_view path, net
 
 // A connection with a stream that stays open cannot follow its space, so now and then it tells where it is.
 void SpaceFrontend::DrawToSpace(net::ServerCall& call) {
-  constexpr std::uint64_t kTellEvery = 16;
+  constexpr std::uint64_t kReportEveryCalls = 16;
   edge::MainThreadHub& hub = *lease_->access.hub;
   call.Prefer(hub.reactor);
-  if (calls_++ % kTellEvery == 0) hub.asked_from = reactor_;
+  if (calls_++ % kReportEveryCalls == 0) hub.client_reactor = reactor_;
 }
 
 void SpaceFrontend::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {

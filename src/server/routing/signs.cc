@@ -7,7 +7,7 @@
 
 namespace quorate::server::spaces {
 
-bool AdvertisedUrls::Show(const std::vector<SpaceAddress>& open) {
+bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
   std::set<std::string> urls;
   std::string known_as;  // to its clients, and in its certificate
   for (const std::string& url : config_.advertise_etcd) {

@@ -18,7 +18,7 @@ class AdvertisedUrls {
  public:
   explicit AdvertisedUrls(const ServeConfig& config) : config_(config) {}
 
-  bool Show(const std::vector<SpaceAddress>& open);  // whether that has changed own()
+  bool UpdateLocal(const std::vector<SpaceAddress>& open);  // whether that has changed own()
   const std::vector<std::string>& own() { return of_nodes_[config_.self]; }
   void Learn(ReplicaId node, std::vector<std::string> urls) { of_nodes_[node] = std::move(urls); }
   std::vector<std::string> UrlsOf(const std::string& space, ReplicaId node) const;

@@ -12,7 +12,7 @@ constexpr std::uint64_t kSpliceTimeoutNs = 10'000'000'000;  // for a beginning, 
 
 }  // namespace
 
-void Splice::Greet(Tell greeted) {
+void Splice::Greet(Callback greeted) {
   greeted_ = std::move(greeted);
   reactor_.Arm(*this, net::Reactor::NowNs() + kSpliceTimeoutNs);
   OnReadable();

@@ -16,12 +16,12 @@ namespace quorate::server::spaces {
 
 class Splice final : public std::enable_shared_from_this<Splice>, private net::StreamEvents, private net::Timer {
  public:
-  using Tell = std::function<void(const std::shared_ptr<Splice>&)>;
+  using Callback = std::function<void(const std::shared_ptr<Splice>&)>;
 
-  Splice(net::Reactor& reactor, std::unique_ptr<net::Stream> client, Tell over)
+  Splice(net::Reactor& reactor, std::unique_ptr<net::Stream> client, Callback over)
       : reactor_(reactor), client_(std::move(client)), over_(std::move(over)) {}
 
-  void Greet(Tell greeted);  // when TLS has shaken hands; without, from inside
+  void Greet(Callback greeted);  // when TLS has shaken hands; without, from inside
   bool open() const { return client_ != nullptr; }
   std::string peer() const { return client_->peer(); }
   std::string subject() const;  // of its certificate, as Java writes it; empty: it has shown none
@@ -50,8 +50,8 @@ class Splice final : public std::enable_shared_from_this<Splice>, private net::S
   net::Reactor& reactor_;
   std::unique_ptr<net::Stream> client_;
   std::unique_ptr<Pipe> pipe_;
-  const Tell over_;
-  Tell greeted_;
+  const Callback over_;
+  Callback greeted_;
   std::array<Direction, 2> ways_;
   bool was_broken_ = false;
 };

@@ -9,7 +9,7 @@
 
 namespace quorate::server::spaces {
 
-Result<txn::Part> TakePart(v1::Part& wire, const NamedGroup& space, std::size_t operations_max) {
+Result<txn::Part> ParsePart(v1::Part& wire, const NamedGroup& space, std::size_t operations_max) {
   if (wire.space_id() != 0 && wire.space_id() != space.group.value) return coord::errors::SpaceDeleted();
   etcdserverpb::TxnRequest request;
   request.mutable_compare()->Swap(wire.mutable_compare());
@@ -28,7 +28,7 @@ Result<txn::Part> TakePart(v1::Part& wire, const NamedGroup& space, std::size_t 
   return part;
 }
 
-std::string EncodeRunAnswer(txn::TransactionAnswer answer, const std::vector<NamedGroup>& spaces,
+std::string EncodeRunAnswer(txn::TransactionResult answer, const std::vector<NamedGroup>& spaces,
                             std::uint64_t bytes_max) {
   v1::RunResponse wire;
   wire.set_id(answer.id);
@@ -36,16 +36,16 @@ std::string EncodeRunAnswer(txn::TransactionAnswer answer, const std::vector<Nam
   wire.set_repeated(answer.repeated);
   std::uint64_t bytes = 0;
   for (std::size_t i = 0; i < answer.parts.size(); ++i) {
-    txn::PartAnswer& told = answer.parts[i];
+    txn::PartResult& part_answer = answer.parts[i];
     v1::PartResponse& part = *wire.add_parts();
     part.set_space(spaces[i].name);
     part.set_space_id(spaces[i].group.value);
-    part.set_compares_hold(told.compares_hold);
-    part.set_revision(told.revision);
+    part.set_compares_hold(part_answer.compares_hold);
+    part.set_revision(part_answer.revision);
     etcdserverpb::TxnResponse ran;
-    frontend::etcd::ToWire(coord::TxnResponse{answer.succeeded, std::move(told.responses)}, told.revision, &ran);
+    frontend::etcd::ToWire(coord::TxnResponse{answer.succeeded, std::move(part_answer.responses)}, part_answer.revision, &ran);
     bytes += ran.ByteSizeLong();
-    part.set_responses_lost(told.responses_lost || (bytes_max != 0 && bytes > bytes_max));
+    part.set_responses_lost(part_answer.responses_lost || (bytes_max != 0 && bytes > bytes_max));
     if (!part.responses_lost()) part.mutable_responses()->Swap(ran.mutable_responses());
   }
   return wire.SerializeAsString();

@@ -18,9 +18,9 @@ struct NamedGroup {
 };
 
 // All but who asks. Keys and values are moved out of `wire`.
-Result<txn::Part> TakePart(v1::Part& wire, const NamedGroup& space, std::size_t operations_max);
+Result<txn::Part> ParsePart(v1::Part& wire, const NamedGroup& space, std::size_t operations_max);
 // A part's responses that would take it beyond `bytes_max` (0: none) are left out: it has happened, and must be told.
-std::string EncodeRunAnswer(txn::TransactionAnswer answer, const std::vector<NamedGroup>& spaces,
+std::string EncodeRunAnswer(txn::TransactionResult answer, const std::vector<NamedGroup>& spaces,
                             std::uint64_t bytes_max);
 v1::HeldPart HeldPartToProto(const txn::PreparedPart& part);  // but for the member's name
 

@@ -29,7 +29,7 @@ struct CrossSpaceRpc {
   bool bound = false;
   std::string certificate;
   std::uint64_t reserved = 0;
-  std::function<void(Result<std::string>)> answer;
+  std::function<void(Result<std::string>)> reply;
   std::vector<NamedGroup> spaces = {};  // that it names
   std::size_t resolved = 0;
   google::protobuf::RepeatedPtrField<v1::Part> parts = {};
@@ -67,22 +67,22 @@ class CrossSpaceService::Impl {
   using Call = std::shared_ptr<CrossSpaceRpc>;
 
   template <class Request>
-  void Serve(const char* method, void (Impl::*answer)(Request&, const Call&)) {
-    const auto take = [this, answer](const coord::RequestContext& context, const std::string& encoded,
+  void Serve(const char* method, void (Impl::*handler)(Request&, const Call&)) {
+    const auto dispatch = [this, handler](const coord::RequestContext& context, const std::string& encoded,
                                      std::function<void(Result<std::string>)> done) {
-      const frontend::etcd::CrossSpaceCall asked = frontend::etcd::DecodeCrossSpaceCall(encoded);
-      const coord::Space* row = manager_.context().table().Find(asked.own);
-      if (row == nullptr && asked.own != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
+      const frontend::etcd::CrossSpaceCall decoded = frontend::etcd::DecodeCrossSpaceCall(encoded);
+      const coord::Space* row = manager_.context().table().Find(decoded.own);
+      if (row == nullptr && decoded.own != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
       Request request;
-      if (!request.ParseFromArray(asked.message.data(), static_cast<int>(asked.message.size()))) {
+      if (!request.ParseFromArray(decoded.message.data(), static_cast<int>(decoded.message.size()))) {
         return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
       }
-      NamedGroup own{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, asked.own};
-      (this->*answer)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{context, std::move(own), asked.bound,
-                                                                           std::string(asked.certificate),
-                                                                           asked.reserved, std::move(done)}));
+      NamedGroup own{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, decoded.own};
+      (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{context, std::move(own), decoded.bound,
+                                                                           std::string(decoded.certificate),
+                                                                           decoded.reserved, std::move(done)}));
     };
-    manager_.context().first_group.backend().ServeCalls(method, take);
+    manager_.context().first_group.backend().ServeCalls(method, dispatch);
   }
 
   void Run(v1::RunRequest& request, const Call& call) {
@@ -90,30 +90,30 @@ class CrossSpaceService::Impl {
     call->transaction.default_last =
         manager_.context().first_group.machine().feature_level() >= coord::across::kDefaultLastLevel;
     call->parts.Swap(request.mutable_parts());
-    TakeParts(call, [this, call] { transactions_.Run(std::move(call->transaction), Telling(call)); });
+    ParseParts(call, [this, call] { transactions_.Run(std::move(call->transaction), Telling(call)); });
   }
 
   void Prepare(v1::PrepareRequest& request, const Call& call) {
     const Result<txn::RecordName> record = RecordOf(*call, request.id(), request.attempt());
-    if (!record.ok()) return call->answer(record.status());
+    if (!record.ok()) return call->reply(record.status());
     call->transaction.deadline_ns = DeadlineOf(*call);
     call->parts.Swap(request.mutable_parts());
-    TakeParts(call,
+    ParseParts(call,
               [this, call, record] { transactions_.Prepare(*record, std::move(call->transaction), Telling(call)); });
   }
 
   void Finish(v1::FinishRequest& request, const Call& call) {
     const Result<txn::RecordName> record = RecordOf(*call, request.id(), request.attempt());
-    if (!record.ok()) return call->answer(record.status());
+    if (!record.ok()) return call->reply(record.status());
     for (const std::string& name : request.spaces()) call->spaces.push_back({name, {}});
     Resolve(call, [this, call, record] {
       std::vector<GroupId> groups(call->spaces.size());
       std::ranges::transform(call->spaces, groups.begin(), &NamedGroup::group);
       transactions_.Finish(*record, std::move(groups), [call](const Result<txn::Outcome>& outcome) {
-        if (!outcome.ok()) return call->answer(outcome.status());
+        if (!outcome.ok()) return call->reply(outcome.status());
         v1::FinishResponse response;
         response.set_outcome(static_cast<v1::Outcome>(*outcome));
-        call->answer(response.SerializeAsString());
+        call->reply(response.SerializeAsString());
       });
     });
   }
@@ -125,18 +125,18 @@ class CrossSpaceService::Impl {
       v1::ListHeldResponse response;
       for (txn::PreparedPart& part : held.parts) {
         if (!all) part.spaces = {part.space};
-        v1::HeldPart& shown = *response.add_parts() = HeldPartToProto(part);
-        shown.set_asked(NameOfNode(nodes, part.asked));
+        v1::HeldPart& proto = *response.add_parts() = HeldPartToProto(part);
+        proto.set_asked(NameOfNode(nodes, part.coordinator));
       }
       for (const std::string& space : held.unheard) response.add_unheard(space);
-      call->answer(response.SerializeAsString());
+      call->reply(response.SerializeAsString());
     });
   }
 
   // Gives each of the call's spaces its group, or fails the call.
   void Resolve(const Call& call, std::function<void()> then) {
     if (call->spaces.empty() || call->spaces.size() > txn::kPartsMax) {
-      return call->answer(
+      return call->reply(
           Status::InvalidArgument("quorate: 1 to " + std::to_string(txn::kPartsMax) + " spaces take part"));
     }
     if (call->resolved == call->spaces.size()) return then();
@@ -146,34 +146,34 @@ class CrossSpaceService::Impl {
       return Resolve(call, std::move(then));
     }
     if (call->bound) {
-      return call->answer(Status(StatusCode::kPermissionDenied,
+      return call->reply(Status(StatusCode::kPermissionDenied,
                                  "quorate: a call in the space " + call->own.name + " reaches no other"));
     }
     spaces_.Resolve(space.name, [this, call, &space, then = std::move(then)](const Result<GroupId>& group) mutable {
-      if (!group.ok()) return call->answer(group.status());
+      if (!group.ok()) return call->reply(group.status());
       space.group = *group;
       Resolve(call, std::move(then));
     });
   }
 
-  void TakeParts(const Call& call, std::function<void()> then) {
+  void ParseParts(const Call& call, std::function<void()> then) {
     for (const v1::Part& part : call->parts) call->spaces.push_back({part.space(), {}});
     Resolve(call, [this, call, then = std::move(then)]() mutable {
       std::vector<txn::Part>& parts = call->transaction.parts;
       parts.reserve(call->spaces.size());
       for (v1::Part& wire : call->parts) {
-        Result<txn::Part> part = TakePart(wire, call->spaces[parts.size()], wiring_.options.max_txn_operations);
-        if (!part.ok()) return call->answer(part.status());
-        part->who = WhoAsks(*call, *part, wire.token());
+        Result<txn::Part> part = ParsePart(wire, call->spaces[parts.size()], wiring_.options.max_txn_operations);
+        if (!part.ok()) return call->reply(part.status());
+        part->who = CredentialFor(*call, *part, wire.token());
         parts.push_back(*std::move(part));
       }
       transactions_.Precheck(call->transaction, [this, call, then = std::move(then)](const Status& allowed) mutable {
-        allowed.ok() ? WhenAnswerFits(call, std::move(then)) : call->answer(allowed);
+        allowed.ok() ? ReserveResponseSpace(call, std::move(then)) : call->reply(allowed);
       });
     });
   }
 
-  void WhenAnswerFits(const Call& call, std::function<void()> then) {
+  void ReserveResponseSpace(const Call& call, std::function<void()> then) {
     txn::Transaction& transaction = call->transaction;
     transaction.reads_bytes = call->reserved;
     if (call->reserved != 0) return then();
@@ -181,19 +181,19 @@ class CrossSpaceService::Impl {
         spaces_, transaction.parts, std::min(transaction.deadline_ns, manager_.context().now_ns() + kWeighingNs),
         [call, then = std::move(then), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
           if (alive.expired()) return;
-          if (!bytes.ok()) return call->answer(bytes.status());
-          *bytes > kUnreservedBytesMax ? call->answer(frontend::etcd::EncodeCapacityRequest(*bytes)) : then();
+          if (!bytes.ok()) return call->reply(bytes.status());
+          *bytes > kUnreservedBytesMax ? call->reply(frontend::etcd::EncodeCapacityRequest(*bytes)) : then();
         });
   }
 
-  coord::Credential WhoAsks(const CrossSpaceRpc& call, const txn::Part& part, const std::string& token) {
+  coord::Credential CredentialFor(const CrossSpaceRpc& call, const txn::Part& part, const std::string& token) {
     if (!token.empty()) {
       const auto [who, signed_in] = tokens_->ShowAnywhere(token);
       return !signed_in || signed_in == part.group ? who : coord::BadToken();
     }
     if (part.group == call.own.group) return call.context.who;
     std::string user = frontend::etcd::UserOfCertificate(call.certificate, part.space);
-    return user.empty() ? coord::Credential() : coord::ShownUser{std::move(user)};
+    return user.empty() ? coord::Credential() : coord::UserCredential{std::move(user)};
   }
 
   std::uint64_t DeadlineOf(const CrossSpaceRpc& call) const {
@@ -201,11 +201,11 @@ class CrossSpaceService::Impl {
     return call.context.deadline_ns == 0 ? latest : std::min(call.context.deadline_ns, latest);
   }
 
-  fleet::Transactions::Answered Telling(const Call& call) {
+  fleet::Transactions::AnswerCallback Telling(const Call& call) {
     return [call,
-            bytes_max = manager_.context().first_group.machine().answer_bytes_max()](Result<txn::TransactionAnswer> told) {
-      if (!told.ok()) return call->answer(told.status());
-      call->answer(EncodeRunAnswer(*std::move(told), call->spaces, bytes_max));
+            bytes_max = manager_.context().first_group.machine().answer_bytes_max()](Result<txn::TransactionResult> result) {
+      if (!result.ok()) return call->reply(result.status());
+      call->reply(EncodeRunAnswer(*std::move(result), call->spaces, bytes_max));
     };
   }
 

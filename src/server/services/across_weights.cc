@@ -14,13 +14,13 @@ constexpr std::size_t kUncheckedScansMax = 4;      // No space refuses so few ra
 
 // All that a part answers with, as whole records: of keys alone a space tells no size. Ranges that the part only visits
 // are added as counts, which weigh nothing.
-struct AnsweredRanges {
+struct RangeCollector {
   void AddScan(const std::string& key, const std::string& end) {
     if (!end.empty()) all.success.emplace_back(coord::RangeRequest{.key = key, .end = end, .count_only = true});
   }
   void Add(const coord::RangeRequest& range) {
     if (range.count_only) return AddScan(range.key, range.end);
-    ++answered;
+    ++returned_ranges;
     coord::RangeRequest whole = range;
     whole.keys_only = false;
     all.success.emplace_back(std::move(whole));
@@ -43,13 +43,13 @@ struct AnsweredRanges {
   }
 
   coord::TxnRequest all = {};
-  std::size_t answered = 0;
+  std::size_t returned_ranges = 0;
   std::uint64_t written = 0;  // each range may find that, too
 };
 
-std::uint64_t StoredBytesIn(const Result<coord::Answer>& told) {
-  if (told.ok()) return std::get<std::uint64_t>(told->body);
-  return coord::ReasonOf(told.status()) == coord::Reason::kReadsTooMuch ? kVoteBytesMax : 0;
+std::uint64_t StoredBytesIn(const Result<coord::Answer>& answer) {
+  if (answer.ok()) return std::get<std::uint64_t>(answer->body);
+  return coord::ReasonOf(answer.status()) == coord::Reason::kReadsTooMuch ? kVoteBytesMax : 0;
 }
 
 struct Weighing {
@@ -70,18 +70,18 @@ void WeighReads(coord::Spaces& spaces, const std::vector<txn::Part>& parts, std:
                 std::function<void(Result<std::uint64_t>)> done) {
   const auto weighing = std::make_shared<Weighing>(Weighing{std::move(done)});
   for (const txn::Part& part : parts) {
-    AnsweredRanges ranges;
+    RangeCollector ranges;
     ranges.Add(part.request);
     for (const coord::Unchanged& range : part.unchanged) ranges.AddScan(range.key, range.end);
-    if (ranges.answered == 0 && ranges.all.success.size() <= kUncheckedScansMax) continue;
+    if (ranges.returned_ranges == 0 && ranges.all.success.size() <= kUncheckedScansMax) continue;
     ++weighing->awaited;
-    const std::uint64_t own = ranges.written * ranges.answered;
+    const std::uint64_t own = ranges.written * ranges.returned_ranges;
     const std::shared_ptr<coord::Backend> space = spaces.Find(part.group);
     space->Read({deadline_ns, coord::ServerIdentity()},
                 coord::SizeQuery{std::make_shared<const coord::CommandBody>(std::move(ranges.all))},
-                [space, weighing, own](const Result<coord::Answer>& told) {
-                  if (coord::ReasonOf(told.status()) == coord::Reason::kTooManyOps) weighing->refusal = told.status();
-                  weighing->Add(own + StoredBytesIn(told));
+                [space, weighing, own](const Result<coord::Answer>& answer) {
+                  if (coord::ReasonOf(answer.status()) == coord::Reason::kTooManyOps) weighing->refusal = answer.status();
+                  weighing->Add(own + StoredBytesIn(answer));
                 });
   }
   weighing->Add(0);

@@ -21,7 +21,7 @@ constexpr std::uint64_t kIntentLockWaitNs = 35'000'000'000;
 constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
 constexpr std::uint64_t kNsPerMs = 1'000'000;
 constexpr std::uint64_t kPinOfOne = 1, kPinOfAll = 2;  // the lowest two bits of a pin
-constexpr std::uint64_t kKeepEveryNs = 5'000'000'000;
+constexpr std::uint64_t kPinRenewIntervalNs = 5'000'000'000;
 
 Status MalformedCall() {
   return Status::InvalidArgument("quorate: the request is malformed");
@@ -36,8 +36,8 @@ fleet::Done AfterAll(std::size_t count, fleet::Done done) {
   };
 }
 
-fleet::Done ThenAnswer(BackupRelay::Answer answer) {
-  return [answer = std::move(answer)](const Status& status) { status.ok() ? answer(std::string()) : answer(status); };
+fleet::Done ReplyWhenDone(BackupRelay::ReplyFn reply) {
+  return [reply = std::move(reply)](const Status& status) { status.ok() ? reply(std::string()) : reply(status); };
 }
 
 // Of the copies that vote, the one on this node, else the leader's.
@@ -62,51 +62,51 @@ class BackupServiceImpl final : public Backups {
     Serve("Backups/Plant", &BackupServiceImpl::Restore);
   }
 
-  void KeepLast(fleet::Replica& replica, fleet::Done done) override { deleted_.Keep(replica, std::move(done)); }
-  void OnAllSaved(std::function<void()> tell) override { all_saved_ = std::move(tell); }
+  void SaveFinalSnapshot(fleet::Replica& replica, fleet::Done done) override { deleted_.Save(replica, std::move(done)); }
+  void OnAllSaved(std::function<void()> callback) override { all_saved_ = std::move(callback); }
   void Tick() override {
     relay_.Tick();
     pins_.Tick();
     deleted_.Tick();
     restorer_.Tick();
-    std::erase_if(kept_ns_, [this](const auto& kept) { return kept.second + kKeepEveryNs <= space_context_.now_ns(); });
+    std::erase_if(pin_renewed_ns_, [this](const auto& entry) { return entry.second + kPinRenewIntervalNs <= space_context_.now_ns(); });
   }
 
  private:
-  using Answer = BackupRelay::Answer;
+  using ReplyFn = BackupRelay::ReplyFn;
   using Word = BackupRelay::Word;
   using Context = coord::RequestContext;
 
   template <class Request>
-  void Serve(const char* method, void (BackupServiceImpl::*answer)(const Context&, const Request&, const Answer&)) {
+  void Serve(const char* method, void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
     space_context_.first_group.backend().ServeCalls(
-        method, [this, answer](const Context& context, const std::string& encoded, const Answer& done) {
+        method, [this, handler](const Context& context, const std::string& encoded, const ReplyFn& done) {
           Request request;
-          request.ParseFromString(encoded) ? (this->*answer)(context, request, done) : done(MalformedCall());
+          request.ParseFromString(encoded) ? (this->*handler)(context, request, done) : done(MalformedCall());
         });
   }
 
   // ---- the node that is asked
 
-  void Pin(const Context& context, const v1::PinRequest& request, const Answer& answer) {
+  void Pin(const Context& context, const v1::PinRequest& request, const ReplyFn& reply) {
     // The wait ends before the call's deadline, so that the client learns which transaction blocks the backup.
     const std::uint64_t now_ns = space_context_.now_ns();
     const std::uint64_t left_ns =
         context.deadline_ns == 0 ? UINT64_MAX : std::max(context.deadline_ns, now_ns) - now_ns;
     const std::uint64_t wait_until_ns = now_ns + std::min(kIntentLockWaitNs, left_ns / 4 * 3);
-    const auto choose = [this, request, wait_until_ns, answer](const fleet::Reports& reports) {
+    const auto choose = [this, request, wait_until_ns, reply](const fleet::Reports& reports) {
       const Result<v1::BackupParts> parts = Choose(request, reports);
-      if (!parts.ok()) return answer(parts.status());
+      if (!parts.ok()) return reply(parts.status());
       PinTogether(*parts, wait_until_ns, kFirstGateMs + kGateMsPerSpace * parts->parts_size(),
-                  [this, answer, all = *parts](const Status& status) {
-                    if (status.ok()) return answer(all.SerializeAsString());
-                    TellAll(Word::kUnpin, all.parts(0));
-                    answer(status);
+                  [this, reply, all = *parts](const Status& status) {
+                    if (status.ok()) return reply(all.SerializeAsString());
+                    Broadcast(Word::kUnpin, all.parts(0));
+                    reply(status);
                   });
     };
-    space_context_.first_group.backend().ReadBarrier({}, [this, answer, choose](const Status& passed) {
-      if (!passed.ok()) return answer(passed);
-      space_context_.table().all().empty() ? choose({}) : manager_.status_collector().Take({}, choose);
+    space_context_.first_group.backend().ReadBarrier({}, [this, reply, choose](const Status& passed) {
+      if (!passed.ok()) return reply(passed);
+      space_context_.table().all().empty() ? choose({}) : manager_.status_collector().Collect({}, choose);
     });
   }
 
@@ -136,7 +136,7 @@ class BackupServiceImpl final : public Backups {
     for (const auto& [group, row] : space_context_.table().all()) {
       const bool wanted = all ? !ignored.contains(row.name) : row.name == request.name();
       if (!wanted || row.phase != coord::Space::Phase::kServing) continue;
-      if (!fleet::MajorityIsHeard(row.voters, nodes)) {
+      if (!fleet::IsMajorityReachable(row.voters, nodes)) {
         return Status::FailedPrecondition("quorate: most copies of space " + row.name + " cannot be reached" +
                                           (all ? ": --ignore saves the others" : ""));
       }
@@ -178,7 +178,7 @@ class BackupServiceImpl final : public Backups {
   void PinEach(const v1::BackupParts& parts, fleet::Done done) {
     const fleet::Done one = AfterAll(parts.parts_size(), std::move(done));
     for (const v1::BackupPart& part : parts.parts()) {
-      relay_.Ask(ReplicaId(part.node_id()), Word::kPin, About(part),
+      relay_.SendRequest(ReplicaId(part.node_id()), Word::kPin, About(part),
                  [one](const Result<std::string>& pinned) { one(pinned.status()); });
     }
   }
@@ -194,36 +194,36 @@ class BackupServiceImpl final : public Backups {
     fleet::Nodes nodes = manager_.repairer().nodes();
     const bool others = space_context_.first_group.machine().feature_level() >= coord::kSpacesLevel;
     std::erase_if(nodes,
-                  [&](const fleet::NodeFacts& node) { return !node.heard || (!others && node.id != space_context_.self); });
+                  [&](const fleet::NodeFacts& node) { return !node.reachable || (!others && node.id != space_context_.self); });
     return nodes;
   }
 
-  void TellAll(Word word, const v1::BackupPart& part) {
+  void Broadcast(Word word, const v1::BackupPart& part) {
     for (const fleet::NodeFacts& node : Listening())
-      relay_.Ask(node.id, word, About(part), [](const Result<std::string>&) {});
+      relay_.SendRequest(node.id, word, About(part), [](const Result<std::string>&) {});
   }
 
-  void Read(const Context&, const v1::ReadPartRequest& request, const Answer& answer) {
+  void Read(const Context&, const v1::ReadPartRequest& request, const ReplyFn& reply) {
     const v1::BackupPart& part = request.part();
-    if (part.pin() != 0 && kept_ns_.emplace(part.pin(), space_context_.now_ns()).second) TellAll(Word::kKeep, part);
+    if (part.pin() != 0 && pin_renewed_ns_.emplace(part.pin(), space_context_.now_ns()).second) Broadcast(Word::kRenew, part);
     const bool last_of_all = (part.pin() & kPinOfAll) != 0 && part.parts_behind() == 0;
-    const auto pass_on = [this, last_of_all, answer](Result<std::string> read) {
+    const auto pass_on = [this, last_of_all, reply](Result<std::string> read) {
       v1::PartPiece piece;
       if (last_of_all && read.ok() && piece.ParseFromString(*read) && piece.last()) all_saved_();
-      answer(std::move(read));
+      reply(std::move(read));
     };
-    relay_.Ask(ReplicaId(part.node_id()), Word::kRead, request.SerializeAsString(), pass_on);
+    relay_.SendRequest(ReplicaId(part.node_id()), Word::kRead, request.SerializeAsString(), pass_on);
   }
 
-  void Deleted(const Context&, const v1::DeletedRequest&, const Answer& answer) {
+  void Deleted(const Context&, const v1::DeletedRequest&, const ReplyFn& reply) {
     const fleet::Nodes nodes = Listening();
     const auto all = std::make_shared<v1::BackupParts>();
     const fleet::Done one =
-        AfterAll(nodes.size() + 1, [all, answer](const Status&) { answer(all->SerializeAsString()); });
+        AfterAll(nodes.size() + 1, [all, reply](const Status&) { reply(all->SerializeAsString()); });
     for (const fleet::NodeFacts& node : nodes) {
-      relay_.Ask(node.id, Word::kDeleted, {}, [all, one, node](const Result<std::string>& told) {
+      relay_.SendRequest(node.id, Word::kDeleted, {}, [all, one, node](const Result<std::string>& response) {
         v1::BackupParts there;
-        if (!told.ok() || !there.ParseFromString(*told)) return one({});
+        if (!response.ok() || !there.ParseFromString(*response)) return one({});
         for (v1::BackupPart& part : *there.mutable_parts()) {
           part.set_node_id(node.id.value);
           part.set_node(node.name);
@@ -235,46 +235,46 @@ class BackupServiceImpl final : public Backups {
     one({});
   }
 
-  void Restore(const Context&, const v1::PlantRequest& request, const Answer& answer) {
-    if (request.space_id() != 0) return restorer_.Add(GroupId(request.space_id()), request.data(), ThenAnswer(answer));
+  void Restore(const Context&, const v1::PlantRequest& request, const ReplyFn& reply) {
+    if (request.space_id() != 0) return restorer_.Add(GroupId(request.space_id()), request.data(), ReplyWhenDone(reply));
     Result<coord::Space> space = spaces_.NewSpace(request.settings());
-    if (!space.ok()) return answer(space.status());
-    restorer_.Begin(*std::move(space), request.replace(), [answer](const Result<GroupId>& group) {
-      if (!group.ok()) return answer(group.status());
+    if (!space.ok()) return reply(space.status());
+    restorer_.Begin(*std::move(space), request.replace(), [reply](const Result<GroupId>& group) {
+      if (!group.ok()) return reply(group.status());
       v1::PlantResponse response;
       response.set_space_id(group->value);
-      answer(response.SerializeAsString());
+      reply(response.SerializeAsString());
     });
   }
 
   // ---- the node that has it
 
-  void OnAsked(Word word, const std::string& encoded, const Answer& answer) {
+  void HandleRelayedRequest(Word word, const std::string& encoded, const ReplyFn& reply) {
     v1::ReadPartRequest request;
-    if (!request.ParseFromString(encoded)) return answer(MalformedCall());
-    const auto give = [answer](const Result<PartStream::Piece>& piece) {
-      if (!piece.ok()) return answer(piece.status());
+    if (!request.ParseFromString(encoded)) return reply(MalformedCall());
+    const auto give = [reply](const Result<PartStream::Piece>& piece) {
+      if (!piece.ok()) return reply(piece.status());
       v1::PartPiece message;
       message.set_data(piece->bytes.ToString());
       message.set_last(piece->last);
-      answer(message.SerializeAsString());
+      reply(message.SerializeAsString());
     };
     const std::uint64_t pin = request.part().pin();
     switch (word) {
       case Word::kPin:
-        return pins_.Pin(request.part(), ThenAnswer(answer));
+        return pins_.Pin(request.part(), ReplyWhenDone(reply));
       case Word::kRead:
         return pin != 0 ? pins_.Read(request, give) : give(deleted_.Read(request));
       case Word::kDeleted:
-        return answer(deleted_.List().SerializeAsString());
-      case Word::kKeep:
+        return reply(deleted_.List().SerializeAsString());
+      case Word::kRenew:
       case Word::kUnpin:
-        word == Word::kKeep ? pins_.Keep(pin) : pins_.Unpin(pin);
-        return answer(std::string());
-      case Word::kAnswer:
+        word == Word::kRenew ? pins_.Renew(pin) : pins_.Unpin(pin);
+        return reply(std::string());
+      case Word::kReply:
         break;
     }
-    answer(MalformedCall());
+    reply(MalformedCall());
   }
 
   fleet::SpaceManager& manager_;
@@ -285,8 +285,8 @@ class BackupServiceImpl final : public Backups {
   Pins pins_{manager_};
   DeletedSpaces deleted_{manager_};
   fleet::SpaceRestorer restorer_{manager_};
-  BackupRelay relay_{space_context_, std::bind_front(&BackupServiceImpl::OnAsked, this)};
-  std::map<std::uint64_t, std::uint64_t> kept_ns_;  // when all nodes were told that a backup goes on
+  BackupRelay relay_{space_context_, std::bind_front(&BackupServiceImpl::HandleRelayedRequest, this)};
+  std::map<std::uint64_t, std::uint64_t> pin_renewed_ns_;  // when all nodes were told that a backup goes on
 };
 
 }  // namespace

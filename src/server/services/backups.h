@@ -17,9 +17,9 @@ class Backups {
   static std::unique_ptr<Backups> Make(fleet::SpaceManager& manager, const Service& spaces, fleet::Transactions& transactions);
   virtual ~Backups() = default;
 
-  virtual void KeepLast(fleet::Replica& replica, fleet::Done done) = 0;  // FleetOptions::keep_last
+  virtual void SaveFinalSnapshot(fleet::Replica& replica, fleet::Done done) = 0;  // FleetOptions::keep_last
   virtual void Tick() = 0;                                         // with the fleet's
-  virtual void OnAllSaved(std::function<void()> tell) = 0;         // a client has read such a file to its end
+  virtual void OnAllSaved(std::function<void()> callback) = 0;         // a client has read such a file to its end
 };
 
 }  // namespace quorate::server::spaces

@@ -12,7 +12,7 @@ namespace quorate::server::spaces {
 namespace {
 
 constexpr char kDeletedFolder[] = "deleted";
-constexpr std::uint64_t kKeptMs = 86'400'000;
+constexpr std::uint64_t kRetentionMs = 86'400'000;
 constexpr std::uint64_t kPruneNs = 600 * kNsPerSecond;
 constexpr std::uint64_t kDeletedPieceBytes = 256 << 10;
 
@@ -89,7 +89,7 @@ void DeletedSpaces::OnTableChanged() {
   }
 }
 
-void DeletedSpaces::Keep(fleet::Replica& replica, fleet::Done done) {
+void DeletedSpaces::Save(fleet::Replica& replica, fleet::Done done) {
   const GroupId group = replica.spec().group;
   const coord::Space* listed = manager_.context().table().Find(group);
   coord::Space row = listed != nullptr ? *listed : closing_[group];
@@ -158,7 +158,7 @@ void DeletedSpaces::Tick() {
   prune_at_ns_ = manager_.context().now_ns() + kPruneNs;
   const v1::BackupParts all = List();
   for (const v1::BackupPart& part : all.parts()) {
-    if (part.deleted_unix_ms() + kKeptMs <= NowMs()) RemoveLater(disk_, InDeleted(DeletedName(part)));
+    if (part.deleted_unix_ms() + kRetentionMs <= NowMs()) RemoveLater(disk_, InDeleted(DeletedName(part)));
   }
 }
 

@@ -22,7 +22,7 @@ class DeletedSpaces final : private fleet::ReplicaSetObserver {
   DeletedSpaces(const DeletedSpaces&) = delete;
   DeletedSpaces& operator=(const DeletedSpaces&) = delete;
 
-  void Keep(fleet::Replica& replica, fleet::Done done);  // FleetOptions::keep_last
+  void Save(fleet::Replica& replica, fleet::Done done);  // FleetOptions::keep_last
   v1::BackupParts List() const;
   Result<PartStream::Piece> Read(const v1::ReadPartRequest& request) const;
   void Tick();

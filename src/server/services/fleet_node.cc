@@ -25,7 +25,7 @@ fleet::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode::
   options.offload.space_load /= kSanitizerSlowdown / 2;
 #endif
   options.open_etcd_file = std::move(open_etcd_file);
-  options.keep_last = [node](fleet::Replica& replica, fleet::Done done) { node->backups().KeepLast(replica, std::move(done)); };
+  options.save_final_snapshot = [node](fleet::Replica& replica, fleet::Done done) { node->backups().SaveFinalSnapshot(replica, std::move(done)); };
   return options;
 }
 

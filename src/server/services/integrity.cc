@@ -83,8 +83,8 @@ std::string IntegrityGuard::Describe(const fleet::HashComparison& comparison) co
   names.reserve(comparison.different.size());
   for (const ReplicaId node : comparison.different) names.push_back(NameOfNode(nodes, node));
   std::ranges::sort(names);
-  return health::Say("its state at entry ", comparison.differs.value, " differs from that of ",
-                     health::SayNames(names));
+  return health::Concat("its state at entry ", comparison.differs.value, " differs from that of ",
+                     health::FormatNames(names));
 }
 
 health::Integrity IntegrityGuard::Report() const {

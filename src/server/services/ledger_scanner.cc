@@ -40,7 +40,7 @@ void LedgerScanner::Scan(fleet::Replica& replica) {
       if (!alive.expired()) record(database);
     });
   };
-  replica.Tell([post](host::GroupHost& host) {
+  replica.RunOnHost([post](host::GroupHost& host) {
     if (!host.group().status().installing) FindDatabaseWithoutRecovery(host.machine(), post);
   });
 }

@@ -10,7 +10,7 @@ namespace {
 
 using Wire = coord::SpacePort::Wire;
 
-Status TakePorts(Wire wire, const std::string& list, coord::Space& space) {
+Status ParsePorts(Wire wire, const std::string& list, coord::Space& space) {
   constexpr std::size_t kAddressMax = 260;
   std::erase_if(space.ports, [wire](const coord::SpacePort& port) { return port.wire == wire; });
   for (const std::string_view text : SplitList(list)) {
@@ -61,7 +61,7 @@ const fleet::ReplicaReport* FindReplicaReport(const fleet::Reports& reports, Gro
 const char* RoleOfReplica(const fleet::ReplicaReport* report, const fleet::NodeFacts* node, bool wanted, bool leads) {
   if (leads) return "leader";
   if (!wanted) return "leaving";
-  if (report == nullptr) return node != nullptr && node->heard ? "arriving" : "unreachable";
+  if (report == nullptr) return node != nullptr && node->reachable ? "arriving" : "unreachable";
   if (!report->problem.empty()) return "broken";
   return report->votes ? "follower" : "arriving";
 }
@@ -82,23 +82,23 @@ const char* StateOfSpace(const coord::Space& space, const fleet::Nodes& nodes, b
 
 const char* StateOfNode(const fleet::NodeFacts& node) {
   if (node.name.empty()) return "unstarted";
-  if (!node.heard) return node.dead ? "dead" : "unreachable";
+  if (!node.reachable) return node.dead ? "dead" : "unreachable";
   return node.draining ? "draining" : "up";
 }
 
 }  // namespace
 
-Status TakeSettings(const v1::SpaceRequest& asked, coord::Space& space) {
-  if (asked.quota_bytes() < 0) return Status::InvalidArgument("quorate: a quota is not negative; 0 is none");
-  const std::vector<std::string_view> nodes = SplitList(asked.nodes());
-  if (asked.has_nodes()) space.nodes.assign(nodes.begin(), nodes.end());
-  if (asked.copies() != 0) space.replica_count = asked.copies();
-  if (asked.has_across_zones()) space.distinct_zones = asked.across_zones();
-  if (asked.has_quota_bytes()) space.quota_bytes = asked.quota_bytes();
-  if (asked.has_listen()) RETURN_IF_ERROR(TakePorts(Wire::kEtcd, asked.listen(), space));
-  if (asked.has_listen_zookeeper()) RETURN_IF_ERROR(TakePorts(Wire::kZooKeeper, asked.listen_zookeeper(), space));
-  if (asked.has_listen_consul()) RETURN_IF_ERROR(TakePorts(Wire::kConsul, asked.listen_consul(), space));
-  if (asked.has_listen_dns()) RETURN_IF_ERROR(TakePorts(Wire::kDns, asked.listen_dns(), space));
+Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space) {
+  if (request.quota_bytes() < 0) return Status::InvalidArgument("quorate: a quota is not negative; 0 is none");
+  const std::vector<std::string_view> nodes = SplitList(request.nodes());
+  if (request.has_nodes()) space.nodes.assign(nodes.begin(), nodes.end());
+  if (request.copies() != 0) space.replica_count = request.copies();
+  if (request.has_across_zones()) space.distinct_zones = request.across_zones();
+  if (request.has_quota_bytes()) space.quota_bytes = request.quota_bytes();
+  if (request.has_listen()) RETURN_IF_ERROR(ParsePorts(Wire::kEtcd, request.listen(), space));
+  if (request.has_listen_zookeeper()) RETURN_IF_ERROR(ParsePorts(Wire::kZooKeeper, request.listen_zookeeper(), space));
+  if (request.has_listen_consul()) RETURN_IF_ERROR(ParsePorts(Wire::kConsul, request.listen_consul(), space));
+  if (request.has_listen_dns()) RETURN_IF_ERROR(ParsePorts(Wire::kDns, request.listen_dns(), space));
   return Status::Ok();
 }
 

@@ -10,7 +10,7 @@
 namespace quorate::server::spaces {
 
 // Changes what `asked` gives. Name and protocol are not among that.
-Status TakeSettings(const v1::SpaceRequest& asked, coord::Space& space);
+Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space);
 
 v1::SpaceInfo InfoOf(const coord::Space& space, const fleet::Nodes& nodes, const fleet::Reports& reports);
 v1::ListSpacesResponse ListOf(const coord::SpaceTable& table, const fleet::Nodes& nodes, const fleet::Reports& reports);

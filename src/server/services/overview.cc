@@ -47,7 +47,7 @@ std::string Overview::Metrics(bool by_name) const {
   for (const auto& [group, space] : table.all()) {
     if (space.phase != coord::Space::Phase::kServing) continue;
     moving += space.moving() ? 1 : 0;
-    const bool has_majority = fleet::MajorityIsHeard(space.voters, nodes);
+    const bool has_majority = fleet::IsMajorityReachable(space.voters, nodes);
     without_majority += has_majority ? 0 : 1;
     if (!has_majority || !coord::ReplicaOnNode(manager_.context().self, space.wanted)) continue;
     behind += HasCaughtUp(manager_.replicas().Find(group)) ? 0 : 1;
@@ -79,10 +79,10 @@ std::string Overview::Metrics(bool by_name) const {
 
 const health::Findings& Overview::Findings() {
   const fleet::SpaceContext& context = manager_.context();
-  if (context.now_ns() < asked_ns_ + kRefreshIntervalNs) return findings_;
-  if (context.now_ns() > asked_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // of a former visit
-  asked_ns_ = context.now_ns();
-  manager_.status_collector().Take({}, [this, &context](const fleet::Reports& reports) {
+  if (context.now_ns() < last_refresh_ns_ + kRefreshIntervalNs) return findings_;
+  if (context.now_ns() > last_refresh_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // of a former visit
+  last_refresh_ns_ = context.now_ns();
+  manager_.status_collector().Collect({}, [this, &context](const fleet::Reports& reports) {
     findings_ =
         CheckSpaces(ListOf(context.table(), manager_.repairer().nodes(), reports), context.node.clock.WallNs() / 1'000'000);
   });

@@ -33,7 +33,7 @@ class Overview {
  private:
   fleet::SpaceManager& manager_;
   health::Findings findings_;
-  std::uint64_t asked_ns_ = 0;
+  std::uint64_t last_refresh_ns_ = 0;
 };
 
 }  // namespace quorate::server::spaces

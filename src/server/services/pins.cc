@@ -17,7 +17,7 @@ Status NotPinned() {
 
 std::shared_ptr<const void> Pins::PinToMainThread(GroupId group) const {
   const fleet::Replica* replica = manager_.replicas().Find(group);
-  return replica == nullptr ? nullptr : replica->strand().Keep();
+  return replica == nullptr ? nullptr : replica->strand().Pin();
 }
 
 host::GroupHost* Pins::HostOf(GroupId group) const {
@@ -55,7 +55,7 @@ Status Pins::PinNow(const v1::BackupPart& part) {
                        part.with_log() && row != nullptr ? &manager_.context().node.log : nullptr);
   if (!stream.ok()) return stream.status();
   backups_[part.pin()].parts[group] = {std::move(main_thread_pin), *std::move(stream)};
-  Keep(part.pin());
+  Renew(part.pin());
   return Status::Ok();
 }
 
@@ -78,7 +78,7 @@ void Pins::Read(const v1::ReadPartRequest& request, PartStream::Given done) {
   });
 }
 
-void Pins::Keep(std::uint64_t pin) {
+void Pins::Renew(std::uint64_t pin) {
   if (backups_.contains(pin)) backups_.at(pin).until_ns = manager_.context().now_ns() + kPinnedNs;
 }
 

@@ -24,7 +24,7 @@ class Pins final : private fleet::ReplicaSetObserver {
   // Behind a read barrier, unless it is with its log.
   void Pin(const v1::BackupPart& part, fleet::Done done);
   void Read(const v1::ReadPartRequest& request, PartStream::Given done);
-  void Keep(std::uint64_t pin);
+  void Renew(std::uint64_t pin);
   void Unpin(std::uint64_t pin) { backups_.erase(pin); }
   void Tick();
 

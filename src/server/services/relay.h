@@ -16,32 +16,32 @@ namespace quorate::server::spaces {
 class BackupRelay final : private fleet::ChannelListener {
  public:
   // On the wire, before a number (varint) and the message (byte string). An answer has a status code between them.
-  enum class Word : std::uint8_t { kAnswer = 1, kPin = 2, kKeep = 3, kRead = 4, kDeleted = 5, kUnpin = 6 };
-  using Answer = std::function<void(Result<std::string>)>;
-  using Serve = std::function<void(Word, const std::string& request, const Answer&)>;
+  enum class Word : std::uint8_t { kReply = 1, kPin = 2, kRenew = 3, kRead = 4, kDeleted = 5, kUnpin = 6 };
+  using ReplyFn = std::function<void(Result<std::string>)>;
+  using Serve = std::function<void(Word, const std::string& request, const ReplyFn&)>;
 
   BackupRelay(fleet::SpaceContext& context, Serve serve);
   ~BackupRelay() override;
   BackupRelay(const BackupRelay&) = delete;
   BackupRelay& operator=(const BackupRelay&) = delete;
 
-  void Ask(ReplicaId node, Word word, const std::string& request, Answer answer);
+  void SendRequest(ReplicaId node, Word word, const std::string& request, ReplyFn reply);
   void Tick();
 
  private:
-  struct Asked {
+  struct PendingRequest {
     ReplicaId node;
     std::uint64_t deadline_ns = 0;
-    Answer answer;
+    ReplyFn reply;
   };
   void OnFrame(ReplicaId node, Bytes body) override;
   void OnLinkDown(ReplicaId node) override;
-  Answer AnswerTo(ReplicaId node, std::uint64_t number);
-  void OnAnswer(ReplicaId node, std::uint64_t number, Result<std::string> answer);
+  ReplyFn MakeReplyFn(ReplicaId node, std::uint64_t number);
+  void OnReply(ReplicaId node, std::uint64_t number, Result<std::string> reply);
 
   fleet::SpaceContext& context_;
   const Serve serve_;
-  std::map<std::uint64_t, Asked> asked_;  // by a number that is drawn: an answer may be for the life before
+  std::map<std::uint64_t, PendingRequest> pending_;  // by a number that is drawn: an answer may be for the life before
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

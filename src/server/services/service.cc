@@ -10,20 +10,20 @@
 namespace quorate::server::spaces {
 namespace {
 
-Status ChangePolicy(const v1::FleetPolicyRequest& asked, coord::PlacementPolicy& policy, const fleet::Nodes& nodes) {
+Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolicy& policy, const fleet::Nodes& nodes) {
   constexpr std::uint32_t kMovesMax = 1'000;
-  if (asked.has_replace_after_ms()) policy.replace_after_ms = asked.replace_after_ms();
-  if (asked.has_moves_at_once()) policy.moves_at_once = asked.moves_at_once();
+  if (request.has_replace_after_ms()) policy.replace_after_ms = request.replace_after_ms();
+  if (request.has_moves_at_once()) policy.moves_at_once = request.moves_at_once();
   if (policy.moves_at_once == 0 || policy.moves_at_once > kMovesMax) {
     return Status::InvalidArgument("quorate: 1 to " + std::to_string(kMovesMax) + " spaces may move at once");
   }
-  if (asked.node().empty() && !asked.has_zone() && !asked.has_drain()) return Status::Ok();
-  RETURN_IF_ERROR(fleet::NodeNamed(nodes, asked.node()).status());
-  if (!asked.has_zone()) return Status::Ok();
-  std::erase_if(policy.zones, [&](const coord::NodeZone& one) { return one.node == asked.node(); });
-  if (asked.zone().empty()) return Status::Ok();
-  policy.zones.push_back({asked.node(), asked.zone()});
-  return fleet::CheckLabel("zone", asked.zone());
+  if (request.node().empty() && !request.has_zone() && !request.has_drain()) return Status::Ok();
+  RETURN_IF_ERROR(fleet::NodeNamed(nodes, request.node()).status());
+  if (!request.has_zone()) return Status::Ok();
+  std::erase_if(policy.zones, [&](const coord::NodeZone& one) { return one.node == request.node(); });
+  if (request.zone().empty()) return Status::Ok();
+  policy.zones.push_back({request.node(), request.zone()});
+  return fleet::CheckLabel("zone", request.zone());
 }
 
 }  // namespace
@@ -40,82 +40,82 @@ Service::Service(const ServeConfig& config, fleet::SpaceManager& manager) : conf
 }
 
 template <class Request>
-void Service::Serve(const char* method, void (Service::*answer)(const Request&, const Answer&)) {
+void Service::Serve(const char* method, void (Service::*handler)(const Request&, const ReplyFn&)) {
   manager_.context().first_group.backend().ServeCalls(
-      method, [this, answer](const coord::RequestContext&, const std::string& encoded, const Answer& done) {
+      method, [this, handler](const coord::RequestContext&, const std::string& encoded, const ReplyFn& done) {
         Request request;
         if (!request.ParseFromString(encoded))
           return done(Status::InvalidArgument("quorate: the request is malformed"));
-        (this->*answer)(request, done);
+        (this->*handler)(request, done);
       });
 }
 
-Result<coord::Space> Service::NewSpace(const v1::SpaceRequest& asked) const {
+Result<coord::Space> Service::NewSpace(const v1::SpaceRequest& request) const {
   const Result<consensus::Protocol> protocol =
-      asked.protocol().empty() ? config_.protocol : consensus::ParseProtocol(asked.protocol());
+      request.protocol().empty() ? config_.protocol : consensus::ParseProtocol(request.protocol());
   if (!protocol.ok()) return protocol.status();
   coord::Space space;
-  space.name = asked.name();
+  space.name = request.name();
   space.protocol = *protocol;
   space.quota_bytes = config_.quota_bytes;
-  RETURN_IF_ERROR(TakeSettings(asked, space));
+  RETURN_IF_ERROR(ApplySpaceSettings(request, space));
   return space;
 }
 
-fleet::Done Service::ThenShow(std::string name, Answer answer) {
-  return [this, name = std::move(name), answer = std::move(answer)](const Status& status) {
-    if (!status.ok()) return answer(status);
+fleet::Done Service::ReplyWithSpaceInfo(std::string name, ReplyFn reply) {
+  return [this, name = std::move(name), reply = std::move(reply)](const Status& status) {
+    if (!status.ok()) return reply(status);
     const coord::Space* space = table().Named(name);
-    if (space == nullptr) return answer(std::string());
-    manager_.status_collector().Take(space->group, [this, answer, row = *space](const fleet::Reports& reports) {
+    if (space == nullptr) return reply(std::string());
+    manager_.status_collector().Collect(space->group, [this, reply, row = *space](const fleet::Reports& reports) {
       v1::SpaceResponse response;
       *response.mutable_space() = InfoOf(row, manager_.repairer().nodes(), reports);
-      answer(response.SerializeAsString());
+      reply(response.SerializeAsString());
     });
   };
 }
 
-void Service::Create(const v1::SpaceRequest& request, const Answer& answer) {
+void Service::Create(const v1::SpaceRequest& request, const ReplyFn& reply) {
   Result<coord::Space> space = NewSpace(request);
-  if (!space.ok()) return answer(space.status());
-  if (const Status free = CheckNotOwnPorts(config_, space->ports); !free.ok()) return answer(free);
-  manager_.admin().Create(*std::move(space), [show = ThenShow(request.name(), answer)](const Result<GroupId>& made) {
-    show(made.status());
+  if (!space.ok()) return reply(space.status());
+  if (const Status free = CheckNotOwnPorts(config_, space->ports); !free.ok()) return reply(free);
+  manager_.admin().Create(*std::move(space), [reply_with_info = ReplyWithSpaceInfo(request.name(), reply)](const Result<GroupId>& made) {
+    reply_with_info(made.status());
   });
 }
 
-void Service::Update(const v1::SpaceRequest& request, const Answer& answer) {
-  coord::Space asked;  // with none of the ports that the space has already
-  if (const Status taken = TakeSettings(request, asked); !taken.ok()) return answer(taken);
-  if (const Status free = CheckNotOwnPorts(config_, asked.ports); !free.ok()) return answer(free);
+void Service::Update(const v1::SpaceRequest& request, const ReplyFn& reply) {
+  coord::Space requested;  // with none of the ports that the space has already
+  if (const Status applied = ApplySpaceSettings(request, requested); !applied.ok()) return reply(applied);
+  if (const Status free = CheckNotOwnPorts(config_, requested.ports); !free.ok()) return reply(free);
   const auto change = [request](coord::Space& space) {
     if (!request.protocol().empty() && request.protocol() != consensus::ProtocolName(space.protocol)) {
       return Status::InvalidArgument("quorate: a space keeps its protocol: restore a snapshot of it into a new one");
     }
-    return TakeSettings(request, space);
+    return ApplySpaceSettings(request, space);
   };
-  manager_.admin().Update(request.name(), change, ThenShow(request.name(), answer));
+  manager_.admin().Update(request.name(), change, ReplyWithSpaceInfo(request.name(), reply));
 }
 
-void Service::Delete(const v1::DeleteSpaceRequest& request, const Answer& answer) {
+void Service::Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply) {
   if (request.confirm() != request.name()) {
-    return answer(Status::InvalidArgument("quorate: nothing was deleted: it is confirmed by the space's name"));
+    return reply(Status::InvalidArgument("quorate: nothing was deleted: it is confirmed by the space's name"));
   }
-  manager_.admin().Delete(request.name(), request.force(), ThenShow(request.name(), answer));
+  manager_.admin().Delete(request.name(), request.force(), ReplyWithSpaceInfo(request.name(), reply));
 }
 
-void Service::Move(const v1::SpaceMove& request, const Answer& answer) {
+void Service::Move(const v1::SpaceMove& request, const ReplyFn& reply) {
   if (request.leader())
-    return manager_.admin().MoveLeader(request.name(), request.to(), ThenShow(request.name(), answer));
-  manager_.admin().MoveReplica(request.name(), request.from(), request.to(), ThenShow(request.name(), answer));
+    return manager_.admin().MoveLeader(request.name(), request.to(), ReplyWithSpaceInfo(request.name(), reply));
+  manager_.admin().MoveReplica(request.name(), request.from(), request.to(), ReplyWithSpaceInfo(request.name(), reply));
 }
 
-void Service::SetPolicy(const v1::FleetPolicyRequest& request, const Answer& answer) {
+void Service::SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply) {
   // Without a read barrier: if that failed, the client would be told that nothing has changed.
-  const fleet::Done list = [this, answer](const Status& status) {
+  const fleet::Done list = [this, reply](const Status& status) {
     v1::ListSpacesRequest local;
     local.set_serializable(true);
-    status.ok() ? List(local, answer) : answer(status);
+    status.ok() ? List(local, reply) : reply(status);
   };
   const fleet::Done drain = [this, request, list](const Status& status) {
     if (!status.ok() || !request.has_drain()) return list(status);
@@ -125,29 +125,29 @@ void Service::SetPolicy(const v1::FleetPolicyRequest& request, const Answer& ans
   manager_.admin().SetPolicy(std::bind_front(ChangePolicy, request), drain);
 }
 
-void Service::Describe(const v1::SpaceRequest& request, const Answer& answer) {
+void Service::Describe(const v1::SpaceRequest& request, const ReplyFn& reply) {
   const auto find = [this, name = request.name()](const fleet::Done& found) {
     found(manager_.admin().Row(name).status());
   };
-  manager_.admin().OnTable(find, ThenShow(request.name(), answer));
+  manager_.admin().OnTable(find, ReplyWithSpaceInfo(request.name(), reply));
 }
 
-void Service::Survey(bool serializable, const Answer& answer, std::function<std::string(const fleet::Reports&)> tell) {
-  const fleet::Done take = [this, answer, tell = std::move(tell)](const Status& passed) {
-    if (!passed.ok()) return answer(passed);
-    manager_.status_collector().Take({}, [answer, tell](const fleet::Reports& reports) { answer(tell(reports)); });
+void Service::Survey(bool serializable, const ReplyFn& reply, std::function<std::string(const fleet::Reports&)> encode) {
+  const fleet::Done collect = [this, reply, encode = std::move(encode)](const Status& passed) {
+    if (!passed.ok()) return reply(passed);
+    manager_.status_collector().Collect({}, [reply, encode](const fleet::Reports& reports) { reply(encode(reports)); });
   };
-  serializable ? take({}) : manager_.context().first_group.backend().ReadBarrier({}, take);
+  serializable ? collect({}) : manager_.context().first_group.backend().ReadBarrier({}, collect);
 }
 
-void Service::List(const v1::ListSpacesRequest& request, const Answer& answer) {
-  Survey(request.serializable(), answer, [this](const fleet::Reports& reports) {
+void Service::List(const v1::ListSpacesRequest& request, const ReplyFn& reply) {
+  Survey(request.serializable(), reply, [this](const fleet::Reports& reports) {
     return ListOf(table(), manager_.repairer().nodes(), reports).SerializeAsString();
   });
 }
 
-void Service::Balance(const v1::ListSpacesRequest& request, const Answer& answer) {
-  Survey(request.serializable(), answer, [this](const fleet::Reports& reports) {
+void Service::Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply) {
+  Survey(request.serializable(), reply, [this](const fleet::Reports& reports) {
     const fleet::Nodes nodes = manager_.repairer().nodes();
     v1::BalanceResponse response;
     for (const fleet::PlannedMove& planned : fleet::PlanBalance(table().all(), nodes, reports)) {

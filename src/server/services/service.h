@@ -24,24 +24,24 @@ class Service {
   Service(const ServeConfig& config, fleet::SpaceManager& manager);
 
   // What `asked` says of a new space, with this member's defaults for the rest.
-  Result<coord::Space> NewSpace(const v1::SpaceRequest& asked) const;
+  Result<coord::Space> NewSpace(const v1::SpaceRequest& request) const;
 
  private:
-  using Answer = std::function<void(Result<std::string>)>;
+  using ReplyFn = std::function<void(Result<std::string>)>;
   template <class Request>
-  void Serve(const char* method, void (Service::*answer)(const Request&, const Answer&));
+  void Serve(const char* method, void (Service::*handler)(const Request&, const ReplyFn&));
 
-  void Create(const v1::SpaceRequest& request, const Answer& answer);
-  void Update(const v1::SpaceRequest& request, const Answer& answer);
-  void Delete(const v1::DeleteSpaceRequest& request, const Answer& answer);
-  void Move(const v1::SpaceMove& request, const Answer& answer);
-  void SetPolicy(const v1::FleetPolicyRequest& request, const Answer& answer);
-  void Describe(const v1::SpaceRequest& request, const Answer& answer);
-  void List(const v1::ListSpacesRequest& request, const Answer& answer);
-  void Balance(const v1::ListSpacesRequest& request, const Answer& answer);
+  void Create(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void Update(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply);
+  void Move(const v1::SpaceMove& request, const ReplyFn& reply);
+  void SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply);
+  void Describe(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void List(const v1::ListSpacesRequest& request, const ReplyFn& reply);
+  void Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply);
 
-  fleet::Done ThenShow(std::string name, Answer answer);
-  void Survey(bool serializable, const Answer& answer, std::function<std::string(const fleet::Reports&)> tell);
+  fleet::Done ReplyWithSpaceInfo(std::string name, ReplyFn reply);
+  void Survey(bool serializable, const ReplyFn& reply, std::function<std::string(const fleet::Reports&)> encode);
   const coord::SpaceTable& table() const { return manager_.context().table(); }
 
   const ServeConfig& config_;

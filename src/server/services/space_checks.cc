@@ -66,13 +66,13 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
   for (auto& [ailment, names] : ailing) {
     if (const std::size_t all = names.size(); all > kSpacesNamed) {
       names.resize(kSpacesNamed);
-      names.push_back(health::Say(all - kSpacesNamed, " more"));
+      names.push_back(health::Concat(all - kSpacesNamed, " more"));
     }
     findings.push_back(
         {ailment->severity,
          health::Check::kSpaces,
          "",
-         health::Say(names.size() == 1 ? "space " : "spaces ", health::SayNames(names), ": ", ailment->what),
+         health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names), ": ", ailment->what),
          {{ailment->remedy, ailment->command + health::ShellWord(names.front())}}});
   }
   return findings;

@@ -65,7 +65,7 @@ Fields SessionFields(const Facts::Client& client) {
           {"session_timeout", Json(client.timeout_ms)},
           {"last_cxid", Json(traffic.xid)},
           {"last_zxid", Json(traffic.zxid)},
-          {"last_response_time", Json(WholeMs(traffic.answered_ns))},
+          {"last_response_time", Json(WholeMs(traffic.last_response_ns))},
           {"last_latency", Json(WholeMs(traffic.latency_ns.last))},
           {"min_latency", Json(WholeMs(traffic.latency_ns.min))},
           {"avg_latency", Json(client.average_ms)},
@@ -101,12 +101,12 @@ Fields ConfigurationFields(Facts& facts) {
 Fields ServerFields(Facts& facts) {
   const frontend::zookeeper::PortTraffic& traffic = facts.traffic();
   const Facts::Load load = facts.CountLoad();
-  const Fields answers{{"last_buffer_size", Json(traffic.answer_bytes.last)},
-                       {"min_buffer_size", Json(traffic.answer_bytes.min)},
-                       {"max_buffer_size", Json(traffic.answer_bytes.max)}};
+  const Fields response_sizes{{"last_buffer_size", Json(traffic.response_bytes.last)},
+                       {"min_buffer_size", Json(traffic.response_bytes.min)},
+                       {"max_buffer_size", Json(traffic.response_bytes.max)}};
   const Fields stats{{"packets_sent", Json(traffic.sent)},
                      {"packets_received", Json(traffic.received)},
-                     {"client_response_stats", Json(answers)},
+                     {"client_response_stats", Json(response_sizes)},
                      {"auth_failed_count", Json(traffic.auth_failures)},
                      {"server_state", Json(facts.State())},
                      {"provider_null", "false"},
@@ -122,7 +122,7 @@ Fields ServerFields(Facts& facts) {
   return {{"version", Json(facts.version())},
           {"read_only", Json(facts.read_only())},
           {"server_stats", Json(stats)},
-          {"client_response", Json(answers)},
+          {"client_response", Json(response_sizes)},
           {"node_count", Json(facts.ZnodeCount())}};
 }
 
@@ -261,7 +261,7 @@ std::string Failure(std::string_view name, std::string_view why) {
 
 }  // namespace
 
-std::string AnswerCommand(Facts& facts, std::string_view name, std::string_view query) {
+std::string RunAdminCommand(Facts& facts, std::string_view name, std::string_view query) {
   for (const AdminCommand& command : kAdminCommands) {
     if (name.empty() || std::find(command.names.begin(), command.names.end(), name) == command.names.end()) continue;
     if (!command.always && !facts.serves()) return Failure(name, kNotServing);

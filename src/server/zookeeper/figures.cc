@@ -49,10 +49,10 @@ void AddTraffic(const Facts& facts, FigureList* out) {
   out->Gauge("num_alive_connections", "Their open connections.", load.connections);
   out->Gauge("outstanding_requests", "Their requests that wait for an answer.", load.outstanding);
   out->Gauge("auth_failed_count", "Their authentications that failed.", traffic.auth_failures);
-  out->Gauge("last_client_response_size", "Bytes of the last answer.", traffic.answer_bytes.last);
-  out->Gauge("min_client_response_size", "Bytes of the smallest answer.", traffic.answer_bytes.min);
-  out->Gauge("max_client_response_size", "Bytes of the largest answer.", traffic.answer_bytes.max);
-  out->Counter("response_bytes", "Bytes of all answers.", traffic.answer_bytes.sum);
+  out->Gauge("last_client_response_size", "Bytes of the last answer.", traffic.response_bytes.last);
+  out->Gauge("min_client_response_size", "Bytes of the smallest answer.", traffic.response_bytes.min);
+  out->Gauge("max_client_response_size", "Bytes of the largest answer.", traffic.response_bytes.max);
+  out->Counter("response_bytes", "Bytes of all answers.", traffic.response_bytes.sum);
   out->Counter("bytes_received_count", "Bytes from ZooKeeper's clients.", traffic.bytes_received);
   out->Counter("connection_request_count", "Connections that they made.", traffic.connections);
   out->Counter("connection_rejected", "Connections over a limit.", traffic.connections_refused);

@@ -23,7 +23,7 @@ Status FindOutWhetherToJoin(ServeConfig* config) {
   for (const Member& member : config->members) {
     if (member.id != config->self) others.push_back(member.peer);
   }
-  for (bool said = false; !others.empty(); std::this_thread::sleep_for(kBetweenRounds)) {
+  for (bool logged = false; !others.empty(); std::this_thread::sleep_for(kBetweenRounds)) {
     const Result<std::vector<JoinAnswer>> answers = AskEachOnce(*config, others);
     if (!answers.ok()) return answers.status();
     for (const JoinAnswer& answer : *answers) {
@@ -31,7 +31,7 @@ Status FindOutWhetherToJoin(ServeConfig* config) {
     }
     const auto unknown = [](const JoinAnswer& answer) { return answer.unknown; };
     if (!config->join || !std::all_of(answers->begin(), answers->end(), unknown)) break;
-    if (std::exchange(said, true)) continue;
+    if (std::exchange(logged, true)) continue;
     LogInfo("member " + config->name + " waits to be added to the ensemble: by reconfig, by quorate member add, or " +
             "as an observer in the leader's zoo.cfg");
   }

@@ -27,7 +27,7 @@ net::HttpResponse RouteCommands(Facts& facts, std::string_view path, std::string
     return {200, "text/html; charset=utf-8", page};
   }
   if (!path.starts_with(folder)) return {.status = 404, .body = "see " + url + "\n"};
-  return {200, "application/json", AnswerCommand(facts, path.substr(folder.size()), query)};
+  return {200, "application/json", RunAdminCommand(facts, path.substr(folder.size()), query)};
 }
 
 net::HttpResponse RouteMetrics(Facts& facts, std::string_view path, std::string_view) {

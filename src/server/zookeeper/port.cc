@@ -34,7 +34,7 @@ class OpenPort final : public Port {
   void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) override {
     const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream));
     client->Serve(service_);
-    if (!subject.empty()) client->TakeSubject(subject);
+    if (!subject.empty()) client->SetSubject(subject);
   }
   std::size_t connections() const override { return service_.connections().size(); }
   std::string Metrics() const override { return PrometheusText(facts_); }
@@ -62,7 +62,7 @@ class OpenPort final : public Port {
 
   frontend::zookeeper::Hooks MakeHooks() {
     frontend::zookeeper::Hooks hooks;
-    hooks.answer_word = [this](std::string_view sent) { return AnswerWord(facts_, sent); };
+    hooks.handle_four_letter_word = [this](std::string_view sent) { return HandleFourLetterWord(facts_, sent); };
     if (settings_.ensemble.reconfig_enabled) hooks.reconfigure = std::bind_front(&Reconfig::Run, &reconfig_);
     hooks.begin_sasl = settings_.access.sasl;
     return hooks;

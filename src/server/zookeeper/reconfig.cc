@@ -26,20 +26,20 @@ std::optional<ServerLines> ParseList(std::string_view list, bool joiners) {
   }
   ServerLines lines = TakeServerLines(given);
   given.Take("version");
-  const auto taken = [](const auto& entry) { return entry.second.taken; };
-  if (!given.status().ok() || !std::all_of(given.all().begin(), given.all().end(), taken)) return std::nullopt;
+  const auto is_consumed = [](const auto& entry) { return entry.second.consumed; };
+  if (!given.status().ok() || !std::all_of(given.all().begin(), given.all().end(), is_consumed)) return std::nullopt;
   return lines;
 }
 
-std::optional<ServerLines> Changed(ServerLines lines, const Reconfig::Asked& asked) {
-  if (asked.members) return ParseList(*asked.members, false);
-  const std::string leaving = asked.leaving.value_or("");
+std::optional<ServerLines> Changed(ServerLines lines, const Reconfig::Request& request) {
+  if (request.members) return ParseList(*request.members, false);
+  const std::string leaving = request.leaving.value_or("");
   for (const std::string_view part : SplitList(leaving)) {
     const std::optional<ServerId> id = ParseServerId(part);
     if (!id) return std::nullopt;
     lines.erase(*id);
   }
-  const std::optional<ServerLines> joining = ParseList(asked.joining.value_or(""), true);
+  const std::optional<ServerLines> joining = ParseList(request.joining.value_or(""), true);
   if (!joining) return std::nullopt;
   for (const auto& [id, line] : *joining) {
     if (line.client.port == 0) return std::nullopt;
@@ -75,19 +75,19 @@ void Reconfig::NoteJoiner(const env::HostPort& peer) {
   if (joiners_.size() < kJoinersMax) joiners_[peer.ToString()] = now_ns + kJoinerCountsNs;
 }
 
-void Reconfig::Run(Asked asked, Done done) {
+void Reconfig::Run(Request request, Done done) {
   context_.backend.ReadBarrier(
-      {}, [this, asked = std::move(asked), done = std::move(done), alive = std::weak_ptr(alive_)](const Status& read) {
-        if (!alive.expired()) read.ok() ? Begin(asked, done) : done(std::nullopt);
+      {}, [this, request = std::move(request), done = std::move(done), alive = std::weak_ptr(alive_)](const Status& read) {
+        if (!alive.expired()) read.ok() ? Begin(request, done) : done(std::nullopt);
       });
 }
 
-void Reconfig::Begin(const Asked& asked, const Done& done) {
+void Reconfig::Begin(const Request& request, const Done& done) {
   const Roster::Published published = roster_.Read();
-  if (const Code code = Judge(asked, published); code != Code::kOk) return done(code);
+  if (const Code code = Validate(request, published); code != Code::kOk) return done(code);
   done_ = done;
   PlanSteps();
-  const Code overtaken = asked.from_version == -1 ? Code::kReconfigInProgress : Code::kBadVersion;
+  const Code overtaken = request.from_version == -1 ? Code::kReconfigInProgress : Code::kBadVersion;
   roster_.Propose(coord::SetZnodeConfig{FormatServerLines(to_), published.mzxid},
                   [this, overtaken](const Result<coord::CommandOutcome>& outcome) {
                     if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
@@ -99,13 +99,13 @@ void Reconfig::Begin(const Asked& asked, const Done& done) {
 }
 
 // In ZooKeeper's order. Sets from_ and to_.
-Reconfig::Code Reconfig::Judge(const Asked& asked, const Roster::Published& published) {
+Reconfig::Code Reconfig::Validate(const Request& request, const Roster::Published& published) {
   if (roster_.IsStandalone()) return Code::kUnimplemented;
   if (done_) return Code::kReconfigInProgress;
   from_ = roster_.Now();
   if (!published.text.empty() && published.text != FormatServerLines(from_.lines)) return Code::kReconfigInProgress;
-  if (asked.from_version != -1 && asked.from_version != published.version) return Code::kBadVersion;
-  to_ = Changed(from_.lines, asked).value_or(ServerLines());
+  if (request.from_version != -1 && request.from_version != published.version) return Code::kBadVersion;
+  to_ = Changed(from_.lines, request).value_or(ServerLines());
   if (CountVoters(to_) < (settings_.standalone_enabled ? 2U : 1U)) return Code::kBadArguments;
   std::set<std::string> addresses;
   std::size_t there = 0;
@@ -115,7 +115,7 @@ Reconfig::Code Reconfig::Judge(const Asked& asked, const Roster::Published& publ
     if (!line.observer && IsThere(id, line)) ++there;
   }
   if (there <= CountVoters(to_) / 2) return Code::kNewConfigNoQuorum;
-  if (!asked.allowed) return Code::kNoAuth;
+  if (!request.allowed) return Code::kNoAuth;
   if (const std::string_view obstacle = Obstacle(from_.lines, to_); !obstacle.empty()) {
     LogWarn(std::string("reconfig is refused: ").append(obstacle));
     return Code::kBadArguments;
@@ -176,7 +176,7 @@ void Reconfig::PlanSteps() {
 }
 
 // By the table, since an attempt whose outcome was lost may have been executed.
-bool Reconfig::IsTaken(const Step& step) const {
+bool Reconfig::IsApplied(const Step& step) const {
   const bool removes = std::holds_alternative<coord::RemoveMember>(step.command);
   for (const coord::MemberInfo& member : context_.host.machine().members()) {
     if (member.id == step.member) return !removes && !(step.phase == Phase::kPromote && member.learner);
@@ -187,7 +187,7 @@ bool Reconfig::IsTaken(const Step& step) const {
 void Reconfig::Proceed() {
   const Step* next = nullptr;
   for (const Step& step : steps_) {
-    if (!IsTaken(step) && (next == nullptr || step.phase < next->phase)) next = &step;
+    if (!IsApplied(step) && (next == nullptr || step.phase < next->phase)) next = &step;
   }
   if (next == nullptr) return Finish(Code::kOk);
   roster_.Propose(next->command, [this](const Result<coord::CommandOutcome>& outcome) {

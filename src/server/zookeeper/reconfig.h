@@ -21,14 +21,14 @@ namespace quorate::server::zookeeper {
 
 class Reconfig {
  public:
-  using Asked = frontend::zookeeper::Reconfiguration;
+  using Request = frontend::zookeeper::Reconfiguration;
   using Code = coord::ZnodeCode;
   using Done = std::function<void(std::optional<Code>)>;
 
   Reconfig(const Port::Context& context, Roster& roster);
   ~Reconfig() { context_.executor.Cancel(timer_); }
 
-  void Run(Asked asked, Done done);  // Hooks::reconfigure
+  void Run(Request request, Done done);  // Hooks::reconfigure
   // Somebody asks to be let in. It counts for the quorum of a new configuration.
   void NoteJoiner(const env::HostPort& peer);
 
@@ -41,13 +41,13 @@ class Reconfig {
     coord::CommandBody command;
   };
 
-  void Begin(const Asked& asked, const Done& done);
-  Code Judge(const Asked& asked, const Roster::Published& published);
+  void Begin(const Request& request, const Done& done);
+  Code Validate(const Request& request, const Roster::Published& published);
   bool IsThere(ServerId id, const ServerLine& line) const;
   bool CanGrow() const;
   ReplicaId NewMemberId(ServerId id, const ServerLine& line) const;
   void PlanSteps();
-  bool IsTaken(const Step& step) const;
+  bool IsApplied(const Step& step) const;
   void Proceed();
   void Finish(std::optional<Code> code);
 

@@ -16,7 +16,7 @@ namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::uint64_t kRosterTickNs = 100'000'000;
-constexpr std::uint64_t kBetweenLooksNs = 500'000'000;
+constexpr std::uint64_t kEnsemblePollIntervalNs = 500'000'000;
 constexpr std::uint64_t kReconfigGraceNs = 3'000'000'000;
 
 env::HostPort PeerAddressOf(const coord::MemberInfo& member) {
@@ -114,16 +114,16 @@ void Roster::Tick() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
   if (context_.backend.cluster().leader != context_.config.self) followed_ns_ = now_ns;
   coord::Machine& machine = context_.host.machine();
-  if (now_ns < next_look_ns_ || !context_.host.catch_up_state().now() || machine.feature_level() < coord::kZnodesLevel) return;
+  if (now_ns < next_poll_ns_ || !context_.host.catch_up_state().now() || machine.feature_level() < coord::kZnodesLevel) return;
   if (machine.znodes().tree().importing()) {
     rewrite_ns_ = 0;  // the old ensemble's addresses are not to stand for long
     return;
   }
   std::optional<coord::CommandBody> update = NextUpdate();
-  next_look_ns_ = update ? UINT64_MAX : now_ns + kBetweenLooksNs;
+  next_poll_ns_ = update ? UINT64_MAX : now_ns + kEnsemblePollIntervalNs;
   if (!update) return;
   Propose(*std::move(update), [this](const Result<coord::CommandOutcome>& outcome) {
-    next_look_ns_ = outcome.ok() ? 0 : context_.clock.MonotonicNs() + kBetweenLooksNs;
+    next_poll_ns_ = outcome.ok() ? 0 : context_.clock.MonotonicNs() + kEnsemblePollIntervalNs;
   });
 }
 
@@ -165,13 +165,13 @@ std::optional<coord::AddMember> Roster::MissingObserver(const Servers& now) cons
 bool Roster::CorrectOwnClient(const Servers& now, ServerLines* lines) const {
   const std::optional<ServerId> id = now.IdOf(context_.config.self);
   if (!id || !lines->contains(*id)) return false;
-  env::HostPort& said = lines->at(*id).client;
+  env::HostPort& published = lines->at(*id).client;
   const std::vector<env::HostPort>& listen = context_.config.zookeeper->listen;
-  const auto serves = [&said](const env::HostPort& at) {
-    return at.port == said.port && (at.host == said.host || IsAnyHost(at.host) || IsAnyHost(said.host));
+  const auto serves = [&published](const env::HostPort& at) {
+    return at.port == published.port && (at.host == published.host || IsAnyHost(at.host) || IsAnyHost(published.host));
   };
-  if (said.port == 0 || std::any_of(listen.begin(), listen.end(), serves)) return false;
-  said = listen.empty() ? env::HostPort() : listen.front();
+  if (published.port == 0 || std::any_of(listen.begin(), listen.end(), serves)) return false;
+  published = listen.empty() ? env::HostPort() : listen.front();
   return true;
 }
 

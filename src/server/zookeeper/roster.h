@@ -58,7 +58,7 @@ class Roster {
   env::TimerId timer_ = 0;
   std::uint64_t followed_ns_ = 0;  // when it last did not lead
   std::uint64_t rewrite_ns_ = 0;   // till then a difference may be a reconfig that is under way
-  std::uint64_t next_look_ns_ = 0;
+  std::uint64_t next_poll_ns_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

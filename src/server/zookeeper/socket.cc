@@ -40,12 +40,12 @@ void Socket::RequireTls(env::TlsContext& context) {
   stream_ = std::move(tls);
 }
 
-void Socket::TakeCertificate() {
-  const X509* const shown = std::exchange(unnamed_, nullptr)->certificate();
-  if (shown != nullptr) TakeSubject(JavaSubject(shown));
+void Socket::IdentifyByCertificate() {
+  const X509* const certificate = std::exchange(unnamed_, nullptr)->certificate();
+  if (certificate != nullptr) SetSubject(JavaSubject(certificate));
 }
 
-void Socket::TakeSubject(const std::string& subject) {
+void Socket::SetSubject(const std::string& subject) {
   if (connection_ == nullptr || connection_->closed()) return;
   if (!connection_->identity().Add({"x509", subject})) connection_->Close("its subject is too long");
 }
@@ -83,7 +83,7 @@ void Socket::OnReadable() {
     RequireTls(*tls);
     return ReadIfWanted();
   }
-  if (unnamed_ != nullptr && got.bytes > 0) TakeCertificate();
+  if (unnamed_ != nullptr && got.bytes > 0) IdentifyByCertificate();
   connection->Receive({buffer.data(), got.bytes});
   ReadIfWanted();
 }

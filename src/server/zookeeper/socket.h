@@ -19,7 +19,7 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   void RequireTls(env::TlsContext& context);
   void OfferTls(std::shared_ptr<env::TlsContext> context) { offered_ = std::move(context); }
   void Serve(frontend::zookeeper::Service& service);
-  void TakeSubject(const std::string& subject);  // after Serve, where TLS ends elsewhere
+  void SetSubject(const std::string& subject);  // after Serve, where TLS ends elsewhere
 
  private:
   void OnReadable() override;
@@ -28,7 +28,7 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   void OnSent(const net::IoResult& put, std::string_view bytes) override;
   void Wake();
   void ReadIfWanted();
-  void TakeCertificate();
+  void IdentifyByCertificate();
 
   net::Reactor& reactor_;
   std::unique_ptr<net::Stream> stream_;

@@ -17,9 +17,9 @@ constexpr std::array kAttributesWithWords{NID_commonName,       NID_localityName
                                           NID_streetAddress,    NID_domainComponent,        NID_userId};
 
 std::string TakeFromOpenssl(unsigned char* bytes, int length) {
-  std::string taken(bytes, bytes + std::max(length, 0));
+  std::string copy(bytes, bytes + std::max(length, 0));
   OPENSSL_free(bytes);
-  return taken;
+  return copy;
 }
 
 std::string EscapedForName(std::string_view value) {

@@ -26,7 +26,7 @@ void PrintSession(const Facts::Client& client, std::ostream& out) {
   if (traffic.xid >= 0 || client.last_operation != "NA") {  // the handshake counts as 0
     out << ",lcxid=0x" << InHex(static_cast<std::uint64_t>(std::max(traffic.xid, 0)));
   }
-  out << ",lzxid=0x" << InHex(static_cast<std::uint64_t>(traffic.zxid)) << ",lresp=" << WholeMs(traffic.answered_ns)
+  out << ",lzxid=0x" << InHex(static_cast<std::uint64_t>(traffic.zxid)) << ",lresp=" << WholeMs(traffic.last_response_ns)
       << ",llat=" << WholeMs(traffic.latency_ns.last) << ",minlat=" << WholeMs(traffic.latency_ns.min)
       << ",avglat=" << client.average_ms << ",maxlat=" << WholeMs(traffic.latency_ns.max);
 }
@@ -118,12 +118,12 @@ void PrintWatchesByPath(Facts& facts, std::ostream& out) {
   out << '\n';
 }
 
-void ResetClientsAndSay(Facts& facts, std::ostream& out) {
+void RunResetClientStats(Facts& facts, std::ostream& out) {
   facts.ResetClients();
   out << "Connection stats reset.\n";
 }
 
-void ResetServerAndSay(Facts& facts, std::ostream& out) {
+void RunResetServerStats(Facts& facts, std::ostream& out) {
   facts.ResetServer();
   out << "Server stats reset.\n";
 }
@@ -136,7 +136,7 @@ struct Word {
 constexpr auto kWords = std::to_array<Word>({
     {"conf", [](Facts& facts, std::ostream& out) { out << ConfigurationText(facts); }},
     {"cons", [](Facts& facts, std::ostream& out) { PrintClients(facts, true, out); }},
-    {"crst", ResetClientsAndSay},
+    {"crst", RunResetClientStats},
     {"dirs", PrintDirectories},
     {"dump", PrintDump},
     {"envi", PrintEnvironment, true},
@@ -145,7 +145,7 @@ constexpr auto kWords = std::to_array<Word>({
     {"isro", PrintAccess, true},
     {"mntr", PrintMonitor},
     {"ruok", [](Facts&, std::ostream& out) { out << "imok"; }, true},
-    {"srst", ResetServerAndSay},
+    {"srst", RunResetServerStats},
     {"srvr", [](Facts& facts, std::ostream& out) { PrintServer(facts, false, out); }},
     {"stat", [](Facts& facts, std::ostream& out) { PrintServer(facts, true, out); }},
     {"stmk", [](Facts& facts, std::ostream& out) { out << facts.trace_mask(); }, true},
@@ -175,7 +175,7 @@ std::string ConfigurationText(const Facts& facts) {
   return std::move(out).str();
 }
 
-std::optional<std::string> AnswerWord(Facts& facts, std::string_view sent) {
+std::optional<std::string> HandleFourLetterWord(Facts& facts, std::string_view sent) {
   const auto* const word =
       std::find_if(kWords.begin(), kWords.end(), [sent](const Word& known) { return sent.starts_with(known.letters); });
   if (word == kWords.end()) return std::nullopt;

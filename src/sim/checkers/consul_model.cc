@@ -39,11 +39,11 @@ std::string Digest(const coord::ConsulChanged& changed) {
 }
 
 ConsulModel::ConsulModel() {
-  for (const Question& question : Questions()) answers_[question.target()] = {{1, ""}};
+  for (const Question& question : Questions()) results_[question.target()] = {{1, ""}};
 }
 
 Index ConsulModel::IndexAt(const Question& question, Index revision) const {
-  return std::prev(AnswersTo(question).upper_bound(revision))->first;
+  return std::prev(ResultsOf(question).upper_bound(revision))->first;
 }
 
 coord::ConsulChanged ConsulModel::Run(const coord::ChangeConsul& change, Index index, std::uint64_t now_ns) {
@@ -58,8 +58,8 @@ coord::ConsulChanged ConsulModel::Run(const coord::ChangeConsul& change, Index i
     DropOrphans();
   }
   for (const Question& question : Questions()) {
-    Answers& answers = answers_[question.target()];
-    if (std::string now = Answer(question); now != answers.rbegin()->second) answers[index] = std::move(now);
+    ResultHistory& results = results_[question.target()];
+    if (std::string now = Evaluate(question); now != results.rbegin()->second) results[index] = std::move(now);
   }
   return real::ResponseOf({});
 }
@@ -72,11 +72,11 @@ bool ConsulModel::Write(Verb verb, std::map<std::string, Record>& table, Record 
     return true;
   }
   CHECK(verb == Verb::kSet) << "the model does not know verb " << static_cast<int>(verb);
-  Record& kept = table[key];
-  record.create_index = kept.create_index == 0 ? index_ : kept.create_index;
-  record.modify_index = kept.modify_index;
-  if (real::Pack(record).bytes != real::Pack(kept).bytes) record.modify_index = state_.changed_at = index_;
-  kept = std::move(record);
+  Record& stored = table[key];
+  record.create_index = stored.create_index == 0 ? index_ : stored.create_index;
+  record.modify_index = stored.modify_index;
+  if (real::Pack(record).bytes != real::Pack(stored).bytes) record.modify_index = state_.changed_at = index_;
+  stored = std::move(record);
   return true;
 }
 
@@ -165,7 +165,7 @@ void ConsulModel::DropOrphans() {
   }
 }
 
-std::string ConsulModel::Answer(const Question& question) const {
+std::string ConsulModel::Evaluate(const Question& question) const {
   if (question.of == Question::Of::kService) return InstancesOf(question.name);
   std::string words;
   if (question.of == Question::Of::kSessions) {

@@ -31,13 +31,13 @@ std::string Digest(const coord::ConsulChanged& changed);
 
 class ConsulModel {
  public:
-  using Answers = std::map<Index, std::string>;  // from that index on
+  using ResultHistory = std::map<Index, std::string>;  // from that index on
 
   ConsulModel();
   coord::ConsulChanged Run(const coord::ChangeConsul& change, Index index, std::uint64_t now_ns);
 
   Index changed_at() const { return state_.changed_at; }
-  const Answers& AnswersTo(const Question& question) const { return answers_.at(question.target()); }
+  const ResultHistory& ResultsOf(const Question& question) const { return results_.at(question.target()); }
   Index IndexAt(const Question& question, Index revision) const;
   bool HasSession(const std::string& id) const { return state_.sessions.contains(id); }
   bool HasSessions() const { return !state_.sessions.empty(); }
@@ -64,11 +64,11 @@ class ConsulModel {
   bool MayLive(const coord::consul::Session& session) const;
   void End(const std::string& id);
   void DropOrphans();
-  std::string Answer(const Question& question) const;
+  std::string Evaluate(const Question& question) const;
   std::string InstancesOf(const std::string& name) const;
 
   State state_;
-  std::map<std::string, Answers> answers_;
+  std::map<std::string, ResultHistory> results_;
   Index index_ = 0;  // of the command that runs
   std::uint64_t now_ns_ = 0;
 };

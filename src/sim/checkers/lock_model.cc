@@ -54,10 +54,10 @@ Result<LocksChanged> LockModel::Run(const coord::ReleaseLock& release) {
   return LocksChanged{1};
 }
 
-Result<LocksChanged> LockModel::Run(const coord::BreakLock& take) {
+Result<LocksChanged> LockModel::Run(const coord::BreakLock& request) {
   LocksChanged changed;
   for (const auto& [id, ticket] : std::map(tickets_)) {
-    if (ticket.lock != take.lock || (take.ticket == 0 ? ticket.token == 0 : take.ticket != id)) continue;
+    if (ticket.lock != request.lock || (request.ticket == 0 ? ticket.token == 0 : request.ticket != id)) continue;
     End(id);
     broken_.insert(id);
     ++changed.count;
@@ -88,7 +88,7 @@ Result<LocksChanged> LockModel::Run(const coord::EndDeadlock& end) {
   return LocksChanged{1};
 }
 
-void LockModel::Settle() {
+void LockModel::AfterCommand() {
   std::erase_if(tickets_, [this](const auto& one) { return !model_.leases_.contains(one.second.session); });
   std::erase_if(calls_, [this](const auto& call) { return !model_.leases_.contains(call.first); });
   std::set<std::pair<std::string, coord::TicketId>> waiters;
@@ -166,14 +166,14 @@ const Ticket* LockModel::HolderOf(const coord::Fence& fence) const {
   return nullptr;
 }
 
-bool LockModel::MayWrite(const coord::Envelope& envelope, std::vector<coord::Fence> shown, const std::string& key,
+bool LockModel::MayWrite(const coord::Envelope& envelope, std::vector<coord::Fence> fences, const std::string& key,
                          const std::string& end) const {
   for (const coord::Fence& fence : envelope.fences) {
     if (HolderOf(fence) == nullptr) return false;
-    shown.push_back(fence);
+    fences.push_back(fence);
   }
   std::set<std::string> held;
-  for (const coord::Fence& fence : shown) {
+  for (const coord::Fence& fence : fences) {
     const Ticket* holder = HolderOf(fence);
     if (holder != nullptr && holder->mode != LockMode::kShared) held.insert(holder->lock);
   }

@@ -24,18 +24,18 @@ class LockModel {
   Result<coord::TicketState> Run(const coord::AcquireLock& acquire);
   Result<coord::TicketState> Run(const coord::RenewLock& renew);
   Result<coord::LocksChanged> Run(const coord::ReleaseLock& release);
-  Result<coord::LocksChanged> Run(const coord::BreakLock& take);
+  Result<coord::LocksChanged> Run(const coord::BreakLock& request);
   Result<coord::LocksChanged> Run(const coord::AddGuard& add);
   Result<coord::LocksChanged> Run(const coord::RemoveGuard& remove);
   Result<coord::LocksChanged> Run(const coord::EndWaits&);
   Result<coord::LocksChanged> Run(const coord::EndDeadlock& end);
   // After each command: tickets end with their sessions, and what is free is granted.
-  void Settle();
+  void AfterCommand();
 
   static std::optional<coord::Fence> FenceOf(const coord::Compare& compare);  // clients here ask "mod revision equals"
   std::vector<coord::Fence> FencesOf(std::int64_t session) const;
   const coord::Ticket* HolderOf(const coord::Fence& fence) const;
-  bool MayWrite(const coord::Envelope& envelope, std::vector<coord::Fence> shown, const std::string& key,
+  bool MayWrite(const coord::Envelope& envelope, std::vector<coord::Fence> fences, const std::string& key,
                 const std::string& end) const;
   Revision TokenOf(coord::TicketId ticket) const;  // also when it has ended; 0: it was not granted
   bool WasBroken(coord::TicketId ticket) const { return broken_.contains(ticket); }

@@ -161,8 +161,8 @@ coord::CommandOutcome Model::Execute(const coord::Command& command) {
                   : std::visit([this](const auto& body) { return Run(body); }, command.body);
   }
   if (events_.contains(revision_ + 1)) ++revision_;
-  znodes_->Settle(command.body);
-  locks_.Settle();
+  znodes_->AfterCommand(command.body);
+  locks_.AfterCommand();
   outcome.revision = revision_;
   return outcome;
 }

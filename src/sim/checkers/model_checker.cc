@@ -79,7 +79,7 @@ coord::CommandOutcome ModelChecker::FollowTransaction(const coord::Command& comm
   if (const auto* part = std::get_if<coord::PreparePart>(&command.body)) {
     parts_[across::Decode<across::AttemptSpec>(part->spec)->attempt] = part->request;
   }
-  const auto* settle = std::get_if<coord::SettleParts>(&command.body);
+  const auto* settle = std::get_if<coord::ApplyPartActions>(&command.body);
   if (settle == nullptr) return right;
   const auto steps = *across::Decode<std::vector<across::Step>>(settle->steps);
   const auto ends = *across::Decode<std::vector<across::Settled>>(std::get<coord::PartReply>(outcome.body).bytes);

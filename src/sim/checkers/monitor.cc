@@ -70,8 +70,8 @@ void Monitor::OnExecuted(ReplicaId member, const consensus::Entry& entry, const 
   CompareState(member, machine);
   const auto* given = dynamic_cast<const coord::CommandOutcome*>(outcome);
   CHECK(given != nullptr) << "an executed entry without an outcome";
-  if (spaces().judge) spaces().judge(group_, member, entry, machine, *given);
-  if (!of_a_space() || !spaces().judge) Report(model_.OnExecuted(member, entry, *given, now_ns));
+  if (spaces().on_applied) spaces().on_applied(group_, member, entry, machine, *given);
+  if (!of_a_space() || !spaces().on_applied) Report(model_.OnExecuted(member, entry, *given, now_ns));
   if (entry.index <= executed_) return;
   executed_ = entry.index;
   spaces().OnFirstExecuted(group_, machine);

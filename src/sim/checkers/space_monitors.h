@@ -35,7 +35,7 @@ class SpaceMonitors {
   // Where there is one, it sees what all groups apply, and sim/model sees the system group only.
   std::function<void(GroupId, ReplicaId replica, const consensus::Entry&, const coord::Machine&,
                      const coord::CommandOutcome&)>
-      judge;
+      on_applied;
 
   const std::map<GroupId, Watched>& all() const { return spaces_; }
   Monitor& Of(GroupId group) { return group == coord::kSystemGroup ? first_group_ : *spaces_.at(group).monitor; }

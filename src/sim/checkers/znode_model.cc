@@ -109,7 +109,7 @@ Result<coord::ZnodesChanged> ZnodeModel::Run(const coord::ReapZnodes& reap) {
   return reaped;
 }
 
-void ZnodeModel::Settle(const coord::CommandBody& body) {
+void ZnodeModel::AfterCommand(const coord::CommandBody& body) {
   if (const auto* close = std::get_if<coord::CloseSessionRequest>(&body)) EndIfGone(close->id);
   if (const auto* expire = std::get_if<coord::ExpireRequest>(&body)) {
     for (const std::int64_t id : expire->leases) EndIfGone(SessionId(static_cast<std::uint64_t>(id)));

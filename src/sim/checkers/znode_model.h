@@ -46,7 +46,7 @@ class ZnodeModel {
   static Result<coord::ZnodesChanged> Run(const coord::SetZnodeConfig&) { return Status::Internal(""); }
   static Result<coord::ZnodesChanged> Run(const coord::ImportZnodes&) { return Status::Internal(""); }
   // After each command: the ephemerals go of the sessions that it has ended.
-  void Settle(const coord::CommandBody& body);
+  void AfterCommand(const coord::CommandBody& body);
 
   const Node* At(const std::string& path, Revision zxid) const;  // null: there was none
   std::vector<std::string> EphemeralsOf(SessionId session, Revision zxid) const;

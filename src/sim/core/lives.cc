@@ -6,7 +6,7 @@ namespace quorate::sim {
 
 void RollbackDetector::Begin(ReplicaId member, const env::IncarnationInfo& info, std::function<std::uint64_t()> position) {
   One& one = members_[member];
-  one.memory = env::PeerMemory(one.kept, [&one](const env::KnownPeers& known) { one.kept = known; });
+  one.memory = env::PeerMemory(one.persisted, [&one](const env::KnownPeers& known) { one.persisted = known; });
   one.info = info;
   one.info.start = ++starts_;
   one.position = std::move(position);
@@ -24,7 +24,7 @@ bool RollbackDetector::MayLink(ReplicaId a, ReplicaId b) {
 
 // Both live, so a call from a life before the known one is not late.
 bool RollbackDetector::Accepts(ReplicaId at, ReplicaId peer) {
-  if (Judge(members_[at].memory.of(peer), members_[peer].info) == env::PeerVerdict::kWelcome) return true;
+  if (CheckIncarnation(members_[at].memory.of(peer), members_[peer].info) == env::PeerVerdict::kWelcome) return true;
   Accuse(at, peer);
   return false;
 }
@@ -48,21 +48,21 @@ std::uint64_t RollbackDetector::PositionOf(ReplicaId member) const {
   return found == members_.end() || !found->second.position ? 0 : found->second.position();
 }
 
-void RollbackDetector::Told(ReplicaId at, ReplicaId peer, std::uint64_t position) {
-  members_[at].memory.Told(peer, position);
+void RollbackDetector::OnPosition(ReplicaId at, ReplicaId peer, std::uint64_t position) {
+  members_[at].memory.OnPosition(peer, position);
 }
 
-void RollbackDetector::Keep() {
+void RollbackDetector::PersistAll() {
   for (auto& [id, one] : members_) {
-    if (one.position) one.memory.Keep();
+    if (one.position) one.memory.PersistIfChanged();
   }
 }
 
 bool RollbackDetector::Knows(ReplicaId at, ReplicaId member, std::uint64_t position) const {
   const auto one = members_.find(at);
   if (one == members_.end()) return false;
-  const auto known = one->second.kept.find(member);
-  return known != one->second.kept.end() && known->second.position > position;
+  const auto known = one->second.persisted.find(member);
+  return known != one->second.persisted.end() && known->second.position > position;
 }
 
 }  // namespace quorate::sim

@@ -31,15 +31,15 @@ class RollbackDetector {
   // Its core says that `peer` has lost what was durable.
   void Accuse(ReplicaId at, ReplicaId peer);
   std::uint64_t PositionOf(ReplicaId member) const;
-  void Told(ReplicaId at, ReplicaId peer, std::uint64_t position);
+  void OnPosition(ReplicaId at, ReplicaId peer, std::uint64_t position);
   // What all have been told is noted.
-  void Keep();
+  void PersistAll();
   // `at` has noted, for good, that the member is further than `position`.
   bool Knows(ReplicaId at, ReplicaId member, std::uint64_t position) const;
 
  private:
   struct One {
-    env::KnownPeers kept;
+    env::KnownPeers persisted;
     env::PeerMemory memory;
     env::IncarnationInfo info;
     std::function<std::uint64_t()> position;  // empty: it does not run

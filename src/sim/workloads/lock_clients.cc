@@ -51,7 +51,7 @@ void LockClients::Act(Client& client) {
   const std::uint64_t draw = random_.Below(100);
   if (draw < 3) return EndLease(client);
   if (draw < 10) return Operate();
-  if (draw < 18 && claim->request.call != 0) return Ask(claim);
+  if (draw < 18 && claim->request.call != 0) return SendAcquire(claim);
   if (draw < (claim->token == 0 ? 22 : 40)) return Release(*claim);
   if (draw < 60 || claim->token == 0) return Renew(claim);
   Write(*claim);
@@ -91,19 +91,19 @@ void LockClients::Acquire(Client& client) {
               if (client.lease == lease && std::get<coord::LeaseRenewResponse>(outcome.body).ttl == 0) client.lease = 0;
             });
   }
-  Ask(client.claims.back());
+  SendAcquire(client.claims.back());
 }
 
 // Who awaits stays until it is told: at the end of a run no member may have one left (Machine::accounts).
-void LockClients::Ask(const std::shared_ptr<Claim>& claim) {
+void LockClients::SendAcquire(const std::shared_ptr<Claim>& claim) {
   Propose({{}, claim->request}, [this, claim](Member& member, const coord::CommandOutcome& outcome) {
-    if (!outcome.status.ok()) return OnTold(*claim, {outcome.status, {}});
+    if (!outcome.status.ok()) return OnTicketState(*claim, {outcome.status, {}});
     const auto& state = std::get<coord::TicketState>(outcome.body);
-    OnTold(*claim, state);
+    OnTicketState(*claim, state);
     if (!state.ended.ok()) return;
     member.backend().Read(
         {}, coord::AwaitTicket{state.ticket.lock, state.ticket.id, state.ticket.token == 0},
-        [this, claim](const Result<coord::Answer>& news) { OnTold(*claim, std::get<coord::TicketState>(news->body)); });
+        [this, claim](const Result<coord::Answer>& news) { OnTicketState(*claim, std::get<coord::TicketState>(news->body)); });
   });
 }
 
@@ -111,9 +111,9 @@ void LockClients::Renew(const std::shared_ptr<Claim>& claim) {
   if (claim->ticket == 0) return;
   Propose({{}, coord::RenewLock{{claim->request.lock, claim->request.session, claim->ticket}}},
           [this, claim, sent = cluster_.scheduler().now()](Member&, const coord::CommandOutcome& outcome) {
-            if (!outcome.status.ok()) return OnTold(*claim, {outcome.status, {}});
+            if (!outcome.status.ok()) return OnTicketState(*claim, {outcome.status, {}});
             claim->safe_until_ns = std::max(claim->safe_until_ns, sent + kSafeNs);
-            OnTold(*claim, std::get<coord::TicketState>(outcome.body));
+            OnTicketState(*claim, std::get<coord::TicketState>(outcome.body));
           });
 }
 
@@ -156,20 +156,20 @@ void LockClients::Operate() {
   Propose({{}, coord::AddGuard{lock, GuardedBy(lock)}});
 }
 
-void LockClients::OnTold(Claim& claim, const coord::TicketState& state) {
+void LockClients::OnTicketState(Claim& claim, const coord::TicketState& state) {
   if (!state.ended.ok()) {
     claim.over = true;
     return;
   }
-  const coord::Ticket& told = state.ticket;
-  const Revision right = cluster_.monitor().model().locks().TokenOf(told.id);
-  if ((claim.ticket != 0 && claim.ticket != told.id) || (told.token != 0 && told.token != right)) {
+  const coord::Ticket& ticket = state.ticket;
+  const Revision right = cluster_.monitor().model().locks().TokenOf(ticket.id);
+  if ((claim.ticket != 0 && claim.ticket != ticket.id) || (ticket.token != 0 && ticket.token != right)) {
     cluster_.monitor().Report("locks", "who had ticket " + std::to_string(claim.ticket) + " was told ticket " +
-                                           std::to_string(told.id) + " with token " + std::to_string(told.token) +
+                                           std::to_string(ticket.id) + " with token " + std::to_string(ticket.token) +
                                            "; its token is " + std::to_string(right));
   }
-  claim.ticket = told.id;
-  claim.token = std::max(claim.token, told.token);
+  claim.ticket = ticket.id;
+  claim.token = std::max(claim.token, ticket.token);
   if (claim.token != 0) CheckExclusion(claim);
 }
 
@@ -190,13 +190,13 @@ void LockClients::CheckExclusion(const Claim& claim) {
   }
 }
 
-void LockClients::Propose(const coord::Command& command, const Answered& answered) {
+void LockClients::Propose(const coord::Command& command, const ResponseCallback& on_response) {
   const std::vector<Member*> members = cluster_.WithStanding(Standing::kMember);
   Member* member = members.empty() ? nullptr : random_.Pick(members);
   if (member == nullptr || !member->running()) return;
-  cluster_.scheduler().After(0, member->process(), [member, command, answered] {
-    member->backend().Propose({}, command, [member, answered](const Result<coord::CommandOutcome>& outcome) {
-      if (outcome.ok() && answered) answered(*member, *outcome);
+  cluster_.scheduler().After(0, member->process(), [member, command, on_response] {
+    member->backend().Propose({}, command, [member, on_response](const Result<coord::CommandOutcome>& outcome) {
+      if (outcome.ok() && on_response) on_response(*member, *outcome);
     });
   });
 }

@@ -40,22 +40,22 @@ class LockClients {
     std::uint64_t calls = 0;
     std::vector<std::shared_ptr<Claim>> claims;  // the last few
   };
-  using Answered = std::function<void(Member& member, const coord::CommandOutcome& outcome)>;
+  using ResponseCallback = std::function<void(Member& member, const coord::CommandOutcome& outcome)>;
 
   void Turn(Client& client);
   void Act(Client& client);
   void OpenLease(Client& client);
   void EndLease(Client& client);
   void Acquire(Client& client);
-  void Ask(const std::shared_ptr<Claim>& claim);
+  void SendAcquire(const std::shared_ptr<Claim>& claim);
   void Renew(const std::shared_ptr<Claim>& claim);
   void Release(Claim& claim);
   void Write(const Claim& claim);
   void Operate();
-  void OnTold(Claim& claim, const coord::TicketState& state);
+  void OnTicketState(Claim& claim, const coord::TicketState& state);
   void CheckExclusion(const Claim& claim);
   // To any member; what has no outcome is not answered.
-  void Propose(const coord::Command& command, const Answered& answered = {});
+  void Propose(const coord::Command& command, const ResponseCallback& on_response = {});
 
   const Span count_;
   Cluster& cluster_;

@@ -63,10 +63,10 @@ void Cluster::TellPositions() {
   for (const auto& from : members_) {
     for (const auto& to : members_) {
       if (from == to || !network_.Hears(to->id(), from->id())) continue;
-      lives_->Told(to->id(), from->id(), lives_->PositionOf(from->id()));
+      lives_->OnPosition(to->id(), from->id(), lives_->PositionOf(from->id()));
     }
   }
-  lives_->Keep();
+  lives_->PersistAll();
   scheduler_.After(kTellNs, kSimulator, [this] { TellPositions(); });
 }
 

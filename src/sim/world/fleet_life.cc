@@ -68,14 +68,14 @@ void SpaceRuntime::OnApplied(fleet::Replica& replica) {
 }
 
 coord::Backend& SpaceRuntime::backend(GroupId space) {
-  Asked& asked = asked_[space];
-  if (asked.space == nullptr) {
+  BackendEntry& entry = backend_entries_[space];
+  if (entry.space == nullptr) {
     const fleet::Backends::Handle access = backends_.Reach(space);
-    asked.space = access.backend;
+    entry.space = access.backend;
     if (access.hub != nullptr)
-      asked.via_worker = std::make_unique<edge::WorkerBackend>(*access.hub, access.fast_path, parts_.node.executor, nullptr);
+      entry.via_worker = std::make_unique<edge::WorkerBackend>(*access.hub, access.fast_path, parts_.node.executor, nullptr);
   }
-  return asked.via_worker != nullptr ? *asked.via_worker : *asked.space;
+  return entry.via_worker != nullptr ? *entry.via_worker : *entry.space;
 }
 
 bool SpaceRuntime::installing() {

@@ -53,11 +53,11 @@ class SpaceRuntime final : private fleet::ReplicaSetObserver {
   fleet::SpaceManager manager_;
   fleet::Backends backends_{manager_};
   fleet::Transactions transactions_{manager_, backends_};
-  struct Asked {
+  struct BackendEntry {
     std::shared_ptr<coord::Backend> space;
     std::unique_ptr<coord::Backend> via_worker;  // null: it is asked in place
   };
-  std::map<GroupId, Asked> asked_;
+  std::map<GroupId, BackendEntry> backend_entries_;
   bool open_ = false;
 };
 

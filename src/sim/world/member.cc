@@ -243,7 +243,7 @@ void Member::Learn(members::MemberList members, bool joins) {
 }
 
 members::MemberList Member::Tell() const {
-  return running() && life_->book != nullptr ? life_->book->Tell() : members::MemberList();
+  return running() && life_->book != nullptr ? life_->book->CurrentMembers() : members::MemberList();
 }
 
 void Member::Move() {
@@ -380,7 +380,7 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
   options.cluster = kCluster;
   options.group = GroupOptions();
   options.self = {id(), Numbered("n", id().value), {address()}, {}};
-  options.told = told_;
+  options.startup_members = told_;
   options.follows_table = options_.by_table;
   options.quota_bytes = options_.storage.quota_bytes;
   options.feature_level_max = level_;

@@ -219,7 +219,7 @@ void Network::Hand(Direction direction, const Frame& frame) {
   env::TransportListener* listener = hosts_.at(direction.second).listener;
   if (listener == nullptr || frame.link != inboxes_[direction].announced) return;
   ++frames_delivered_;
-  if (lives_ != nullptr) lives_->Told(direction.second, direction.first, frame.position);
+  if (lives_ != nullptr) lives_->OnPosition(direction.second, direction.first, frame.position);
   if (Recorder* recorder = scheduler_.recorder()) recorder->OnArrived(scheduler_.now(), frame.recorded);
   trace_.Mix(direction.first.value * 1000 + direction.second.value);
   trace_.MixBytes(frame.bytes.view());

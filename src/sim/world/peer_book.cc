@@ -20,22 +20,22 @@ std::string SimAddress(ReplicaId member, std::uint64_t moves) {
   return "http://" + Numbered("host", member.value) + ":" + std::to_string(1 + moves);
 }
 
-PeerBook::PeerBook(ReplicaId self, members::MemberList* told, host::GroupHost& host, env::Executor& executor,
+PeerBook::PeerBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host, env::Executor& executor,
                    Network& network)
     : self_(self),
-      told_(*told),
+      stored_members_(*stored_members),
       host_(host),
       network_(network),
-      peers_(self, *told, host.group(), host.machine(), host.catch_up_state(), executor,
+      peers_(self, *stored_members, host.group(), host.machine(), host.catch_up_state(), executor,
              {[this](const members::MemberList& peers, const std::vector<ReplicaId>&) {
                 network_.SetBook(self_, BookOf(peers));
                 return Status();
               },
               [this](const members::MemberList& table) {
-                told_ = table;
+                stored_members_ = table;
                 return Status();
               }}) {
-  network_.SetBook(self_, BookOf(told_));
+  network_.SetBook(self_, BookOf(stored_members_));
   network_.AdmitUnknown(self_, true);
 }
 
@@ -43,7 +43,7 @@ void PeerBook::Tick() {
   network_.AdmitUnknown(self_, !host_.catch_up_state().now());
 }
 
-members::MemberList PeerBook::Tell() const {
+members::MemberList PeerBook::CurrentMembers() const {
   return host_.catch_up_state().now() ? host_.machine().members() : members::MemberList();
 }
 

@@ -21,17 +21,17 @@ std::string SimAddress(ReplicaId member, std::uint64_t moves);
 class PeerBook {
  public:
   // `told`: the members as the data directory has them; kept up to date in place.
-  PeerBook(ReplicaId self, members::MemberList* told, host::GroupHost& host, env::Executor& executor, Network& network);
+  PeerBook(ReplicaId self, members::MemberList* stored_members, host::GroupHost& host, env::Executor& executor, Network& network);
 
   void OnApplied() { peers_.OnApplied(); }
   void Tick();  // about every 100 ms
 
   // Who the members are now, for a newcomer that asks; empty: this one cannot say.
-  members::MemberList Tell() const;
+  members::MemberList CurrentMembers() const;
 
  private:
   const ReplicaId self_;
-  members::MemberList& told_;
+  members::MemberList& stored_members_;
   host::GroupHost& host_;
   Network& network_;
   members::PeerTable peers_;

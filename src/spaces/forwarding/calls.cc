@@ -8,7 +8,7 @@
 namespace quorate::fleet::remote {
 namespace {
 
-constexpr std::uint64_t kAnswerTravelsNs = 500'000'000;  // the desk's own word on a call that is late says more
+constexpr std::uint64_t kReplyGraceNs = 500'000'000;  // the desk's own word on a call that is late says more
 
 }  // namespace
 
@@ -23,13 +23,13 @@ std::uint64_t Calls::Add(Call call) {
   if (open.only && !context_.space_context.Hears(open.only)) refused = SnapshotBrokeOff();
   if (route_.deleted()) refused = coord::errors::SpaceDeleted();
   if (!refused.ok()) {
-    channel_.Post([told = std::move(open.told), refused] {
+    channel_.Post([callback = std::move(open.callback), refused] {
       Wire nothing;
-      told(refused, nothing, {});
+      callback(refused, nothing, {});
     });
     return kNoId;
   }
-  ShareOf(open).Take(open.weight());
+  ShareOf(open).Acquire(open.weight());
   open.due_ns = open.context.deadline_ns == 0 ? DefaultDue() : open.context.deadline_ns;
   if (open.waits) open.due_ns = UINT64_MAX;
   next_due_ns_ = std::min(next_due_ns_, open.due_ns);
@@ -42,7 +42,7 @@ void Calls::Send(std::uint64_t id, Open& call) {
   call.at = call.only ? call.only : route_.node();
   if (!call.at) return;
   const std::uint64_t left_ns = call.due_ns - std::min(call.due_ns, context_.space_context.now_ns());
-  route_.Send(call.at, Encode(call.say, id, route_.seen(), left_ns, call.context) + call.body);
+  route_.Send(call.at, Encode(call.type, id, route_.seen(), left_ns, call.context) + call.body);
 }
 
 ReplicaId Calls::Finish(std::uint64_t id, const Status& status, Wire& in) {
@@ -50,7 +50,7 @@ ReplicaId Calls::Finish(std::uint64_t id, const Status& status, Wire& in) {
   if (!ended) return {};
   const Open& call = ended.mapped();
   ShareOf(call).Give(call.weight());
-  call.told(status, in, call.at);
+  call.callback(status, in, call.at);
   return call.at;
 }
 
@@ -59,16 +59,16 @@ ReplicaId Calls::End(std::uint64_t id, const Status& why) {
   return Finish(id, why, nothing);
 }
 
-void Calls::OnMessage(ReplicaId from, Say say, std::uint64_t id, Wire& in) {
+void Calls::OnMessage(ReplicaId from, MessageType type, std::uint64_t id, Wire& in) {
   const auto found = open_.find(id);
   if (found == open_.end() || found->second.at != from) return;
   Open& call = found->second;
-  if (say == Say::kWaits && call.waits) call.context.who = coord::ServerIdentity();  // rights are judged once
-  if (say == Say::kNotHere) {
+  if (type == MessageType::kWaits && call.waits) call.context.who = coord::ServerIdentity();  // rights are judged once
+  if (type == MessageType::kNotHere) {
     if (!call.only && !route_.deleted()) return Send(id, call);
     End(id, call.only ? SnapshotBrokeOff() : coord::errors::SpaceDeleted());
   }
-  if (Status status; say == Say::kAnswer && in.Get(&status)) Finish(id, status, in);
+  if (Status status; type == MessageType::kReply && in.Get(&status)) Finish(id, status, in);
 }
 
 std::vector<std::uint64_t> Calls::Select(const std::function<bool(Open&)>& which) {
@@ -102,10 +102,10 @@ void Calls::Tick() {
   next_due_ns_ = UINT64_MAX;
   const auto late = [&](Open& call) {
     // Reading takes as long as there is to read.
-    const bool reads = call.say == Say::kRead || call.say == Say::kPiece;
+    const bool reads = call.type == MessageType::kRead || call.type == MessageType::kPiece;
     if (now_ns >= call.due_ns && call.at && reads && call.context.deadline_ns == 0) call.due_ns = DefaultDue();
     next_due_ns_ = std::min(next_due_ns_, call.due_ns);
-    return now_ns >= call.due_ns && (!call.at || now_ns - call.due_ns >= kAnswerTravelsNs);
+    return now_ns >= call.due_ns && (!call.at || now_ns - call.due_ns >= kReplyGraceNs);
   };
   for (const std::uint64_t id : Select(late)) {
     const auto found = open_.find(id);

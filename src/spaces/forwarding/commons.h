@@ -31,7 +31,7 @@ struct ForwardingContext {
   FairMux::Receiver& receiver;
   FairMux mux{space_context.router, Channel::kRemote, space_context.node.executor, receiver};
 
-  Pool asked{.size = 256 << 20, .least = 8 * kRequestBytes};  // by this node's clients; more is refused
+  Pool request_pool{.size = 256 << 20, .least = 8 * kRequestBytes};  // by this node's clients; more is refused
   // With this node's copies, which may all send it over one link; more waits, at the desks in `hungry`.
   Pool proposed{.size = 32 << 20, .least = 2 * kRequestBytes};
   Pool watches{.size = 1 << 20, .least = 16};  // and waits for tickets

@@ -22,44 +22,44 @@ Status SnapshotBrokeOff() {
   return Status::Unavailable("quorate: the copy that this snapshot was read from is gone: begin again");
 }
 
-void ForwardingServer::Call::Tell(std::string message) const {
+void ForwardingServer::Call::Send(std::string message) const {
   ForwardingServer* const at = *server;
   if (at != nullptr && at->channel_.LinkOf(node) == link) at->channel_.SendFromServer(node, std::move(message));
 }
 
-void ForwardingServer::Call::Answer(const Status& status, const std::string& body) const {
-  if (*server != nullptr) Tell(Encode(Say::kAnswer, id, (*server)->view(), status) + body);
+void ForwardingServer::Call::Reply(const Status& status, const std::string& body) const {
+  if (*server != nullptr) Send(Encode(MessageType::kReply, id, (*server)->view(), status) + body);
 }
 
-void ForwardingServer::Call::Answer(const Result<coord::Answer>& read) const {
-  read.ok() ? Answer(Status(), Encode(kFits, *read)) : Answer(read.status());
+void ForwardingServer::Call::Reply(const Result<coord::Answer>& read) const {
+  read.ok() ? Reply(Status(), Encode(kFits, *read)) : Reply(read.status());
 }
 
 // ---- guests
 
-void ForwardingServer::OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in) {
-  if (say >= Say::kPropose) {
+void ForwardingServer::OnMessage(ReplicaId node, MessageType type, std::uint64_t id, Wire& in) {
+  if (type >= MessageType::kPropose) {
     Call call{self_, node, channel_.LinkOf(node), id};
     std::uint64_t left_ns = 0;
     if (in.Get(&call.seen, &left_ns, &call.context)) {
       call.context.deadline_ns = context_.space_context.now_ns() + std::min(left_ns, kLongestCallNs);
-      OnCall(call, say, in);
+      OnCall(call, type, in);
     }
-    if (!in.ok()) call.Answer(Unreadable());
+    if (!in.ok()) call.Reply(Unreadable());
     return;
   }
-  if (say == Say::kEnter) {
-    if (!serves()) return channel_.SendFromServer(node, Encode(Say::kNotHere, kNoId));
+  if (type == MessageType::kEnter) {
+    if (!serves()) return channel_.SendFromServer(node, Encode(MessageType::kNotHere, kNoId));
     subscribers_.try_emplace(node, channel_, *replica_, node);
-    return Show(view());
+    return BroadcastView(view());
   }
-  if (say == Say::kDrop) downloads_.erase({node, id});
+  if (type == MessageType::kDrop) downloads_.erase({node, id});
   const auto subscriber = subscribers_.find(node);
   if (subscriber == subscribers_.end()) return;  // and was told so
-  if (say == Say::kWatch) subscriber->second.Watch(id, in);
-  if (say == Say::kTaken) subscriber->second.OnTaken(id, in);
-  if (say == Say::kDrop) subscriber->second.Drop(id);
-  if (say == Say::kLeave) subscribers_.erase(subscriber);
+  if (type == MessageType::kWatch) subscriber->second.Watch(id, in);
+  if (type == MessageType::kWatchAck) subscriber->second.OnWatchAck(id, in);
+  if (type == MessageType::kDrop) subscriber->second.Drop(id);
+  if (type == MessageType::kLeave) subscribers_.erase(subscriber);
 }
 
 void ForwardingServer::OnLost(ReplicaId node) {
@@ -77,7 +77,7 @@ void ForwardingServer::Mark() {
 
 void ForwardingServer::Dismiss() {
   Mark();
-  for (const auto& [node, subscriber] : subscribers_) channel_.SendFromServer(node, Encode(Say::kNotHere, kNoId));
+  for (const auto& [node, subscriber] : subscribers_) channel_.SendFromServer(node, Encode(MessageType::kNotHere, kNoId));
   subscribers_.clear();
   for (const Proposal& proposal : std::exchange(waiting_, {})) proposal.call.NotHere();
 }
@@ -85,31 +85,31 @@ void ForwardingServer::Dismiss() {
 void ForwardingServer::SetReplica(Replica* replica) {
   Dismiss();
   for (const auto& [name, download] : downloads_) {
-    if (download.reading) download.reading->Answer(SnapshotBrokeOff());
+    if (download.reading) download.reading->Reply(SnapshotBrokeOff());
   }
   downloads_.clear();
-  shown_ = view();
+  broadcast_view_ = view();
   replica_ = replica;
 }
 
 coord::ClusterView ForwardingServer::view() const {
-  if (replica_ == nullptr) return shown_;
+  if (replica_ == nullptr) return broadcast_view_;
   coord::ClusterView now = replica_->view();
   now.applied = std::max(now.applied, replica_->host().machine().applied());
   return now;
 }
 
-void ForwardingServer::Show(const coord::ClusterView& now) {
-  shown_ = now;
+void ForwardingServer::BroadcastView(const coord::ClusterView& now) {
+  broadcast_view_ = now;
   for (const auto& [node, subscriber] : subscribers_) {
-    if (node != context_.space_context.self) channel_.SendFromServer(node, Encode(Say::kView, kNoId, now));
+    if (node != context_.space_context.self) channel_.SendFromServer(node, Encode(MessageType::kView, kNoId, now));
   }
 }
 
 void ForwardingServer::OnApplied() {
   if (!HasOthers()) return;
   const coord::ClusterView now = view();
-  if (now.auth_enabled != shown_.auth_enabled || now.leader != shown_.leader) Show(now);
+  if (now.auth_enabled != broadcast_view_.auth_enabled || now.leader != broadcast_view_.leader) BroadcastView(now);
 }
 
 void ForwardingServer::Tick() {
@@ -117,14 +117,14 @@ void ForwardingServer::Tick() {
   const std::uint64_t now_ns = context_.space_context.now_ns();
   std::erase_if(waiting_, [now_ns](const Proposal& proposal) {
     const bool late = now_ns >= proposal.call.context.deadline_ns;
-    if (late) proposal.call.Answer(coord::errors::TooManyRequests());
+    if (late) proposal.call.Reply(coord::errors::TooManyRequests());
     return late;
   });
   if (hungry_ && !channel_.strand().offloaded()) FeedSoon();  // spaces that are lent do not say when they have made room
   if (!HasOthers()) return;
   OnDrained();  // a busy lane may have room without ever being empty
   const coord::ClusterView now = view();
-  if (now.leader != shown_.leader || now.applied != shown_.applied) Show(now);
+  if (now.leader != broadcast_view_.leader || now.applied != broadcast_view_.applied) BroadcastView(now);
 }
 
 bool ForwardingServer::idle() const {
@@ -139,31 +139,31 @@ std::size_t ForwardingServer::held_count() const {
 
 // ---- calls
 
-void ForwardingServer::OnCall(const Call& call, Say say, Wire& in) {
-  if (say == Say::kPiece) return NextPiece(call, in);
+void ForwardingServer::OnCall(const Call& call, MessageType type, Wire& in) {
+  if (type == MessageType::kPiece) return NextPiece(call, in);
   if (!serves() || !subscribers_.contains(call.node)) return call.NotHere();
-  if (!channel_.HasCapacity(call.node)) return call.Answer(coord::errors::TooManyRequests());
-  const auto answer = [call](const Status& status) { call.Answer(status); };
-  switch (say) {
-    case Say::kPropose:
+  if (!channel_.HasCapacity(call.node)) return call.Reply(coord::errors::TooManyRequests());
+  const auto reply = [call](const Status& status) { call.Reply(status); };
+  switch (type) {
+    case MessageType::kPropose:
       return Propose(call, in);
-    case Say::kRead:
+    case MessageType::kRead:
       return Read(call, in);
-    case Say::kBarrier:
-      return CatchUp(call, true, Then(call, [answer] { answer({}); }));
-    case Say::kAdmit:
+    case MessageType::kBarrier:
+      return CatchUp(call, true, Then(call, [reply] { reply({}); }));
+    case MessageType::kAdmit:
       if (auto right = coord::Right::kAdmin; in.Get(&right)) {
-        CatchUp(call, false, Then(call, [=, this] { backend().Admit(call.context, right, answer); }));
+        CatchUp(call, false, Then(call, [=, this] { backend().Admit(call.context, right, reply); }));
       }
       return;
-    case Say::kMoveLeader:
-      if (!replica_->leads()) return answer(coord::errors::NotLeader());
+    case MessageType::kMoveLeader:
+      if (!replica_->leads()) return reply(coord::errors::NotLeader());
       if (ReplicaId to; in.Get(&to)) {
-        to == context_.space_context.self ? answer({}) : replica_->MoveLeader(to, call.context.deadline_ns, answer);
+        to == context_.space_context.self ? reply({}) : replica_->MoveLeader(to, call.context.deadline_ns, reply);
       }
       return;
-    case Say::kProgress:
-      if (std::vector<std::uint64_t> ids; in.Get(&ids)) call.Answer({}, Encode(subscribers_.at(call.node).Progress(ids)));
+    case MessageType::kProgress:
+      if (std::vector<std::uint64_t> ids; in.Get(&ids)) call.Reply({}, Encode(subscribers_.at(call.node).Progress(ids)));
       return;
     default:
       in.Require(false);
@@ -174,7 +174,7 @@ Done ForwardingServer::Then(const Call& call, std::function<void()> then) {
   return [this, call, then = std::move(then)](const Status& status) {
     if (*call.server == nullptr) return;
     if (!serves()) return call.NotHere();
-    status.ok() ? then() : call.Answer(status);
+    status.ok() ? then() : call.Reply(status);
   };
 }
 
@@ -194,7 +194,7 @@ void ForwardingServer::Read(const Call& call, Wire& in) {
   if (auto* wait = std::get_if<coord::AwaitTicket>(&query)) return Await(call, std::move(*wait));
   CatchUp(call, barrier, Then(call, [this, call, if_small, query = std::move(query)]() mutable {
             const std::uint64_t bytes = if_small ? edge::Scale(query).Weigh(backend(), call.context) : 0;
-            if (bytes > edge::kSmallAnswerBytes) return call.Answer({}, Encode(bytes));
+            if (bytes > edge::kSmallResponseBytes) return call.Reply({}, Encode(bytes));
             if (!std::holds_alternative<coord::LeaseQuery>(query)) return ReadNow(call, std::move(query));
             replica_->WithFreshClock(Then(call, [this, call, query] { ReadNow(call, query); }));
           }));
@@ -207,7 +207,7 @@ void ForwardingServer::ReadNow(const Call& call, coord::Query query) {
     if (auto* status = read.ok() ? std::get_if<coord::StatusInfo>(&read->body) : nullptr) {
       status->quota_bytes = quota_bytes;
     }
-    call.Answer(read);
+    call.Reply(read);
   });
 }
 
@@ -217,7 +217,7 @@ void ForwardingServer::Await(const Call& call, coord::AwaitTicket query) {
   CatchUp(call, false, [this, call, query = std::move(query)](const Status& passed) {
     if (*call.server == nullptr || channel_.LinkOf(call.node) != call.link || !subscribers_.contains(call.node)) return;
     if (!passed.ok()) return call.NotHere();
-    subscribers_.at(call.node).Await(call.id, call.context, query, [call](const auto& news) { call.Answer(news); });
+    subscribers_.at(call.node).Await(call.id, call.context, query, [call](const auto& news) { call.Reply(news); });
   });
 }
 
@@ -230,16 +230,16 @@ void ForwardingServer::NextPiece(const Call& call, Wire& in) {
   if (format && !downloads_.contains(name)) {
     if (!serves() || view().applied < call.seen) return call.NotHere();
     Result<std::unique_ptr<coord::SnapshotDownload>> opened = backend().OpenSnapshot(*format);
-    if (!opened.ok()) return call.Answer(opened.status());
+    if (!opened.ok()) return call.Reply(opened.status());
     downloads_[name].file = *std::move(opened);
   }
   const auto found = downloads_.find(name);
-  if (found == downloads_.end() || found->second.reading) return call.Answer(SnapshotBrokeOff());
+  if (found == downloads_.end() || found->second.reading) return call.Reply(SnapshotBrokeOff());
   Download& download = found->second;
   download.reading = call;
   download.file->Next([&download](const Result<coord::SnapshotDownload::Piece>& piece) {
-    if (!piece.ok()) return download.reading->Answer(piece.status());
-    download.reading->Answer({}, Encode(download.file->size_estimate_bytes(), piece->bytes, piece->last));
+    if (!piece.ok()) return download.reading->Reply(piece.status());
+    download.reading->Reply({}, Encode(download.file->size_estimate_bytes(), piece->bytes, piece->last));
     if (!piece->last) download.reading.reset();  // behind the last there is none to ask for
   });
 }
@@ -252,8 +252,8 @@ void ForwardingServer::Propose(const Call& call, Wire& in) {
   if (!in.Get(&if_small, &proposal.command)) return;
   if (if_small) {
     const Result<std::uint64_t> bytes = edge::Weigh(backend(), call.context, proposal.command.body);
-    if (!bytes.ok()) return call.Answer(bytes.status());
-    if (*bytes > edge::kSmallAnswerBytes) return call.Answer({}, Encode(*bytes));
+    if (!bytes.ok()) return call.Reply(bytes.status());
+    if (*bytes > edge::kSmallResponseBytes) return call.Reply({}, Encode(*bytes));
   }
   waiting_.push_back(std::move(proposal));
   if (!hungry_) ProposeNext();
@@ -264,14 +264,14 @@ bool ForwardingServer::ProposeNext() {
   if (waiting_.empty() || !proposed_.Has(waiting_.front().bytes)) return false;
   Proposal next = std::move(waiting_.front());
   waiting_.pop_front();
-  proposed_.Take(next.bytes);
+  proposed_.Acquire(next.bytes);
   backend().Propose(next.call.context, std::move(next.command),
                     [this, call = next.call, bytes = next.bytes](const Result<coord::CommandOutcome>& outcome) {
                       if (*call.server == nullptr) return;
                       EndTurn(bytes);
-                      if (outcome.ok()) return call.Answer({}, Encode(kFits, *outcome));
+                      if (outcome.ok()) return call.Reply({}, Encode(kFits, *outcome));
                       if (!serves() && !coord::MayHaveHappened(outcome.status())) return call.NotHere();
-                      call.Answer(outcome.status());
+                      call.Reply(outcome.status());
                     });
   return true;
 }
@@ -297,9 +297,9 @@ void ForwardingServer::Feed(ForwardingContext& context) {
   }
 }
 
-bool ForwardingServer::TakeTurn(std::uint64_t bytes) {
+bool ForwardingServer::TryAcquireQuota(std::uint64_t bytes) {
   if (hungry_ || !proposed_.Has(bytes)) return false;
-  proposed_.Take(bytes);
+  proposed_.Acquire(bytes);
   return true;
 }
 

@@ -24,7 +24,7 @@ class ForwardingServer {
   explicit ForwardingServer(SpaceChannel& channel) : channel_(channel), replica_(context_.replicas.Find(channel.group())) {}
   ~ForwardingServer() { *self_ = nullptr; }
 
-  void OnMessage(ReplicaId node, Say say, std::uint64_t id, Wire& in);
+  void OnMessage(ReplicaId node, MessageType type, std::uint64_t id, Wire& in);
   void OnLost(ReplicaId node);
   void OnDrained();
   void SetReplica(Replica* replica);  // null: it ends
@@ -40,7 +40,7 @@ class ForwardingServer {
   std::size_t held_count() const;
 
   // For who proposes to the copy without a message. False: it has to wait, here.
-  bool TakeTurn(std::uint64_t bytes);
+  bool TryAcquireQuota(std::uint64_t bytes);
   void EndTurn(std::uint64_t bytes);
 
  private:
@@ -52,10 +52,10 @@ class ForwardingServer {
     LogIndex seen = {};
     coord::RequestContext context = {};
 
-    void Tell(std::string message) const;
-    void Answer(const Status& status, const std::string& body = {}) const;
-    void Answer(const Result<coord::Answer>& read) const;
-    void NotHere() const { Tell(Encode(Say::kNotHere, id)); }
+    void Send(std::string message) const;
+    void Reply(const Status& status, const std::string& body = {}) const;
+    void Reply(const Result<coord::Answer>& read) const;
+    void NotHere() const { Send(Encode(MessageType::kNotHere, id)); }
   };
   struct Proposal {
     Call call;
@@ -63,7 +63,7 @@ class ForwardingServer {
     std::uint64_t bytes = 0;
   };
 
-  void OnCall(const Call& call, Say say, Wire& in);
+  void OnCall(const Call& call, MessageType type, Wire& in);
   // `then` runs while the copy is there.
   Done Then(const Call& call, std::function<void()> then);
   void CatchUp(const Call& call, bool barrier, Done done);
@@ -76,7 +76,7 @@ class ForwardingServer {
   void ReadNow(const Call& call, coord::Query query);
   void Await(const Call& call, coord::AwaitTicket query);
   void NextPiece(const Call& call, Wire& in);
-  void Show(const coord::ClusterView& now);
+  void BroadcastView(const coord::ClusterView& now);
   void Dismiss();
   bool HasOthers() const { return subscribers_.size() > subscribers_.count(context_.space_context.self); }
   coord::Backend& backend() const { return replica_->host().backend(); }
@@ -89,7 +89,7 @@ class ForwardingServer {
   SpaceChannel& channel_;
   ForwardingContext& context_ = channel_.context();
   Replica* replica_;
-  coord::ClusterView shown_;
+  coord::ClusterView broadcast_view_;
   Share proposed_{context_.proposed};
   std::list<Proposal> waiting_;
   bool hungry_ = false;

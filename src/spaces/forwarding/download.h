@@ -18,20 +18,20 @@ class Download final : public coord::SnapshotDownload {
   ~Download() override {
     done_ = nullptr;
     calls_.End(call_, SnapshotBrokeOff());
-    if (node_) route_.Send(node_, Encode(Say::kDrop, id_));
+    if (node_) route_.Send(node_, Encode(MessageType::kDrop, id_));
   }
 
   std::uint64_t size_estimate_bytes() const override { return estimate_bytes_; }
   void Next(std::function<void(Result<Piece>)> done) override {
     done_ = std::move(done);
-    auto told = [this, alive = std::weak_ptr(alive_)](const Status& status, Wire& in, ReplicaId from) {
-      if (!alive.expired()) Take(status, in, from);
+    auto on_reply = [this, alive = std::weak_ptr(alive_)](const Status& status, Wire& in, ReplicaId from) {
+      if (!alive.expired()) OnReply(status, in, from);
     };
-    call_ = calls_.Add({Say::kPiece, {}, Encode(id_, std::exchange(format_, {})), std::move(told), false, node_});
+    call_ = calls_.Add({MessageType::kPiece, {}, Encode(id_, std::exchange(format_, {})), std::move(on_reply), false, node_});
   }
 
  private:
-  void Take(const Status& status, Wire& in, ReplicaId from) {
+  void OnReply(const Status& status, Wire& in, ReplicaId from) {
     if (from) node_ = from;
     const auto done = std::exchange(done_, nullptr);
     if (!done) return;

@@ -39,17 +39,17 @@ void RemoteSubscriber::Watch(std::uint64_t id, Wire& in) {
   const BegunWatch begun = BeginWatch(replica_, context, std::move(request), seen, &feed->second);
   feed->second.handle = begun.handle;
   if (!begun.status.ok()) feeds_.erase(feed);
-  Tell(Encode(Say::kBegun, id, begun.status, begun.revision));
+  Send(Encode(MessageType::kBegun, id, begun.status, begun.revision));
 }
 
 void RemoteSubscriber::Feed::OnEvents(std::int64_t id, Revision revision, std::vector<coord::WatchEvent> events) {
-  std::string message = Encode(Say::kEvents, static_cast<std::uint64_t>(id), revision, events);
+  std::string message = Encode(MessageType::kEvents, static_cast<std::uint64_t>(id), revision, events);
   in_flight_bytes += message.size();
-  subscriber.Tell(std::move(message));
+  subscriber.Send(std::move(message));
 }
 
 void RemoteSubscriber::Feed::OnCompacted(std::int64_t id, Revision compact_revision) {
-  subscriber.Tell(Encode(Say::kCompacted, static_cast<std::uint64_t>(id), compact_revision));
+  subscriber.Send(Encode(MessageType::kCompacted, static_cast<std::uint64_t>(id), compact_revision));
   subscriber.feeds_.erase(static_cast<std::uint64_t>(id));
 }
 
@@ -60,7 +60,7 @@ bool RemoteSubscriber::Feed::CanTake() const {
   return false;
 }
 
-void RemoteSubscriber::OnTaken(std::uint64_t id, Wire& in) {
+void RemoteSubscriber::OnWatchAck(std::uint64_t id, Wire& in) {
   std::uint64_t bytes = 0;
   const auto feed = feeds_.find(id);
   if (!in.Get(&bytes) || feed == feeds_.end()) return;
@@ -85,7 +85,7 @@ void RemoteSubscriber::Mark() {
   for (const auto& [id, feed] : feeds_) {
     if (!machine().watches().Synced(feed.handle)) behind.push_back(id);
   }
-  if (behind.size() < feeds_.size()) Tell(Encode(Say::kReached, kNoId, machine().revision(), behind));
+  if (behind.size() < feeds_.size()) Send(Encode(MessageType::kReached, kNoId, machine().revision(), behind));
 }
 
 // ---- tickets
@@ -104,7 +104,7 @@ void RemoteSubscriber::Await(std::uint64_t id, const coord::RequestContext& cont
       [this, id, done = std::move(done), alive = std::weak_ptr(alive_)](Result<coord::Answer> news) {
         if (!alive.expired() && waits_.erase(id) != 0) done(std::move(news));
       });
-  if (waits_.contains(id)) Tell(Encode(Say::kWaits, id));
+  if (waits_.contains(id)) Send(Encode(MessageType::kWaits, id));
 }
 
 }  // namespace quorate::fleet::remote

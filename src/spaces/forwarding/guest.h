@@ -35,7 +35,7 @@ class RemoteSubscriber {
   RemoteSubscriber& operator=(const RemoteSubscriber&) = delete;
 
   void Watch(std::uint64_t id, Wire& in);
-  void OnTaken(std::uint64_t id, Wire& in);
+  void OnWatchAck(std::uint64_t id, Wire& in);
   void OnDrained();
   std::optional<Revision> Progress(const std::vector<std::uint64_t>& ids) const;
   void Mark();  // tells how far the watches are, those without events too
@@ -59,7 +59,7 @@ class RemoteSubscriber {
     std::uint64_t in_flight_bytes = 0;
   };
 
-  void Tell(std::string message) { channel_.SendFromServer(node_, std::move(message)); }
+  void Send(std::string message) { channel_.SendFromServer(node_, std::move(message)); }
   coord::Machine& machine() const { return replica_.host().machine(); }
 
   SpaceChannel& channel_;

@@ -15,11 +15,11 @@
 
 namespace quorate::fleet::remote {
 
-class KeptBackend final : public coord::Backend {
+class PinningBackend final : public coord::Backend {
  public:
   using Context = coord::RequestContext;
 
-  KeptBackend(edge::Strand& strand, std::shared_ptr<coord::Backend> space)
+  PinningBackend(edge::Strand& strand, std::shared_ptr<coord::Backend> space)
       : strand_(strand), space_(std::move(space)) {}
 
   void Propose(const Context& context, coord::Command command,
@@ -37,7 +37,7 @@ class KeptBackend final : public coord::Backend {
   }
   coord::WatchHandle Watch(const Context& context, coord::WatchRequest request, coord::WatchSink* sink,
                            std::function<void(Result<Revision>)> created) override {
-    kept_ = strand_.Keep();
+    pin_ = strand_.Pin();
     return space_->Watch(context, std::move(request), sink, std::move(created));
   }
   void CancelWatch(coord::WatchHandle watch) override { space_->CancelWatch(watch); }
@@ -46,7 +46,7 @@ class KeptBackend final : public coord::Backend {
     space_->AskProgress(std::move(watches), Keeping(std::move(done)));
   }
   void ResumeWatches() override {
-    if (kept_ != nullptr) space_->ResumeWatches();
+    if (pin_ != nullptr) space_->ResumeWatches();
   }
   coord::ClusterView cluster() const override {
     strand_.Reclaim();
@@ -56,19 +56,19 @@ class KeptBackend final : public coord::Backend {
     space_->MoveLeader(context, to, Keeping(std::move(done)));
   }
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
-    kept_ = strand_.Keep();
+    pin_ = strand_.Pin();
     return space_->OpenSnapshot(format);
   }
 
  private:
   template <class Value>
   std::function<void(Value)> Keeping(std::function<void(Value)> done) const {
-    return [kept = strand_.Keep(), done = std::move(done)](Value value) { done(std::move(value)); };
+    return [pin = strand_.Pin(), done = std::move(done)](Value value) { done(std::move(value)); };
   }
 
   edge::Strand& strand_;
   const std::shared_ptr<coord::Backend> space_;
-  std::shared_ptr<const void> kept_;
+  std::shared_ptr<const void> pin_;
 };
 
 }  // namespace quorate::fleet::remote

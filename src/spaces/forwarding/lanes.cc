@@ -25,7 +25,7 @@ void FairMux::Send(ReplicaId node, GroupId group, std::string message) {
   const Router::Peer* peer = router_.Find(node);
   if (peer == nullptr || !peer->link) return;
   Queue& own = links_[node].queues.try_emplace(group, pool_).first->second;
-  own.bytes.Take(message.size());
+  own.bytes.Acquire(message.size());
   own.messages.push_back(std::move(message));
   FlushSoon();
 }

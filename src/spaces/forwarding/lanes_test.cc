@@ -71,11 +71,11 @@ TEST_F(FairMuxTest, NothingOfALostLinkReachesTheNext) {
 TEST(RemoteShare, FloodsLeaveRoomForTheNext) {
   Pool pool{.size = 900};
   Share first(pool), second(pool);
-  while (first.Has(1)) first.Take(1);
+  while (first.Has(1)) first.Acquire(1);
   EXPECT_EQ(first.own(), 450U);
-  for (int answered = 0; answered < 900; ++answered) {
+  for (int round = 0; round < 900; ++round) {
     first.Give(1);
-    for (Share* share : {&first, &second}) share->Take(share->Has(1) ? 1 : 0);
+    for (Share* share : {&first, &second}) share->Acquire(share->Has(1) ? 1 : 0);
   }
   EXPECT_EQ(first.own(), 300U);
   EXPECT_EQ(second.own(), 300U);

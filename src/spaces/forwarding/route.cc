@@ -33,8 +33,8 @@ void Route::See(ReplicaId from, const coord::ClusterView& view) {
 }
 
 void Route::OnView(ReplicaId from, const coord::ClusterView& view) {
-  if (from != node_ && from != entering_) return Send(from, Encode(Say::kLeave, kNoId));
-  if (from != node_) Take(from);
+  if (from != node_ && from != entering_) return Send(from, Encode(MessageType::kLeave, kNoId));
+  if (from != node_) SwitchTo(from);
   See(from, view);
 }
 
@@ -58,44 +58,44 @@ ReplicaId Route::Best(const coord::Space* row) const {
   return {};
 }
 
-void Route::Look() {
+void Route::Refresh() {
   if (deleted_) return;
   if (channel_.strand().offloaded()) return channel_.strand().ReturnToMain();  // its tick looks there
   const coord::Space* row = context_.space_context.table().Find(group_);
   table_knows_ = table_knows_ || row != nullptr;
-  if (!table_knows_) AskWhetherDeleted();
+  if (!table_knows_) CheckWhetherDeleted();
   deleted_ = row == nullptr ? table_knows_ : row->phase == coord::Space::Phase::kForced;
-  if (deleted_) return Take({});
+  if (deleted_) return SwitchTo({});
   const ReplicaId best = Best(row);
   if (!best || best == node_ || best == entering_) return;
   entering_ = best;
   ticks_entering_ = 0;
-  Send(best, Encode(Say::kEnter, kNoId));
-  if (best == context_.space_context.self) Take(best);
+  Send(best, Encode(MessageType::kEnter, kNoId));
+  if (best == context_.space_context.self) SwitchTo(best);
 }
 
 void Route::OnTableChanged() {
   shunned_.clear();
-  Look();
+  Refresh();
 }
 
-void Route::AskWhetherDeleted() {
-  if (std::exchange(asks_table_, true)) return;
+void Route::CheckWhetherDeleted() {
+  if (std::exchange(barrier_in_flight_, true)) return;
   context_.space_context.first_group.backend().ReadBarrier({}, [this, alive = std::weak_ptr(alive_)](const Status& passed) {
     if (alive.expired()) return;
-    asks_table_ = false;
+    barrier_in_flight_ = false;
     if (!passed.ok()) return;
     table_knows_ = true;
-    Look();
+    Refresh();
   });
 }
 
 void Route::Leave() {
   if (node_ == context_.space_context.self) See(node_, server_.view());
-  if (node_) Send(std::exchange(node_, {}), Encode(Say::kLeave, kNoId));
+  if (node_) Send(std::exchange(node_, {}), Encode(MessageType::kLeave, kNoId));
 }
 
-void Route::Take(ReplicaId node) {
+void Route::SwitchTo(ReplicaId node) {
   Leave();
   node_ = node;
   entering_ = {};
@@ -107,8 +107,8 @@ void Route::Shun(ReplicaId node) {
   if (node != node_ && node != entering_) return;
   shunned_.insert(node);
   entering_ = {};
-  if (node == node_) Take({});
-  Look();
+  if (node == node_) SwitchTo({});
+  Refresh();
 }
 
 // A newcomer is asked again and again: the copy that it replaces must be left before it loses its vote, or it would
@@ -127,7 +127,7 @@ void Route::Tick() {
   // It may be cut off from the others, and this node not.
   ticks_leaderless_ = !node_ || (here() == nullptr && !view_.leader) ? ticks_leaderless_ + 1 : 0;
   if (ticks_leaderless_ > kTimeoutTicks) shunned_.insert(node_);
-  Look();
+  Refresh();
 }
 
 }  // namespace quorate::fleet::remote

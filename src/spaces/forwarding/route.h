@@ -24,14 +24,14 @@ class Route {
   ReplicaId node() const { return node_; }  // 0: there is none now
   Replica* here() const { return node_ == context_.space_context.self ? server_.replica() : nullptr; }
   bool deleted() const { return deleted_; }
-  bool steady() const { return node_ && !entering_ && !asks_table_; }
+  bool steady() const { return node_ && !entering_ && !barrier_in_flight_; }
   LogIndex seen() const;
   Revision seen_revision() const { return seen_revision_; }
   coord::ClusterView view() const;
   void Send(ReplicaId to, std::string message) const { channel_.SendToServer(to, std::move(message)); }
   bool HasCapacity() const { return channel_.HasCapacity(node_); }
 
-  void Look();
+  void Refresh();
   void OnTableChanged();
   void Tick();
   void See(ReplicaId from, const coord::ClusterView& view);
@@ -42,8 +42,8 @@ class Route {
 
  private:
   ReplicaId Best(const coord::Space* row) const;
-  void Take(ReplicaId node);
-  void AskWhetherDeleted();
+  void SwitchTo(ReplicaId node);
+  void CheckWhetherDeleted();
 
   SpaceChannel& channel_;
   ForwardingContext& context_ = channel_.context();
@@ -58,7 +58,7 @@ class Route {
   Revision seen_revision_ = 0;
   std::uint64_t ticks_ = 0, ticks_entering_ = 0, ticks_leaderless_ = 0;
   bool table_knows_ = false;  // it has come so far that it names the space if there is one
-  bool asks_table_ = false;
+  bool barrier_in_flight_ = false;
   bool deleted_ = false;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

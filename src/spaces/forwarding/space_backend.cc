@@ -49,19 +49,19 @@ Result<coord::CommandOutcome> OutcomeIn(const Status& status, Wire& in, std::siz
   return outcome;
 }
 
-Result<coord::Answer> AnswerIn(const Status& status, Wire& in, std::size_t query) {
+Result<coord::Answer> DecodeAnswerReply(const Status& status, Wire& in, std::size_t query) {
   RETURN_IF_ERROR(status);
-  coord::Answer answer = BlankAnswer(query);
+  coord::Answer answer = EmptyAnswerFor(query);
   if (!in.Get(&answer)) return Unreadable();
   return answer;
 }
 
 Calls::Call ReadingOf(const coord::RequestContext& context, const coord::Query& query,
                       std::function<void(Result<coord::Answer>)> done) {
-  return {Say::kRead, context, Encode(false, false, query),
+  return {MessageType::kRead, context, Encode(false, false, query),
           [index = query.index(), done = std::move(done)](const Status& status, Wire& in, ReplicaId) {
             in.Require(SizeIn(status, in) == 0);
-            done(AnswerIn(status, in, index));
+            done(DecodeAnswerReply(status, in, index));
           }};
 }
 
@@ -75,7 +75,7 @@ void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command 
     return channel_.Post([done = std::move(done), why] { done(Status::FailedPrecondition(why)); });
   }
   if (Replica* replica = route_.here()) {
-    if (const std::uint64_t bytes = WeightOf(command); server_.TakeTurn(bytes)) {
+    if (const std::uint64_t bytes = WeightOf(command); server_.TryAcquireQuota(bytes)) {
       return replica->host().backend().Propose(
           context, std::move(command),
           [this, self = self_, bytes, done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
@@ -86,7 +86,7 @@ void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command 
           });
     }
   }
-  calls_.Add({Say::kPropose, context, Encode(false, command),
+  calls_.Add({MessageType::kPropose, context, Encode(false, command),
               [kind = command.body.index(), done = std::move(done)](const Status& status, Wire& in, ReplicaId) {
                 in.Require(SizeIn(status, in) == 0);
                 done(OutcomeIn(status, in, kind));
@@ -97,10 +97,10 @@ void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command 
                                   std::function<void(ProposedOrNot)> done) {
   if (Replica* replica = route_.here()) {
     const Result<std::uint64_t> bytes = edge::Weigh(replica->host().backend(), context, command.body);
-    if (bytes.ok() && *bytes <= edge::kSmallAnswerBytes) return Propose(context, std::move(command), std::move(done));
+    if (bytes.ok() && *bytes <= edge::kSmallResponseBytes) return Propose(context, std::move(command), std::move(done));
   }
   std::string encoded = Encode(true, command);
-  calls_.Add({Say::kPropose, std::move(context), std::move(encoded),
+  calls_.Add({MessageType::kPropose, std::move(context), std::move(encoded),
               [body = std::move(command.body), done = std::move(done)](const Status& status, Wire& in, ReplicaId) {
                 const std::uint64_t bytes = SizeIn(status, in);
                 if (bytes != 0) return done(edge::NotSmall<coord::CommandBody>{body, bytes});
@@ -120,19 +120,19 @@ coord::Backend* SpaceBackend::Readable() const {
   return replica != nullptr && replica->host().machine().applied() >= route_.seen() ? &replica->host().backend() : nullptr;
 }
 
-void SpaceBackend::Ask(Say say, const coord::RequestContext& context, std::string body, Done done) {
-  calls_.Add({say, context, std::move(body),
+void SpaceBackend::Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done) {
+  calls_.Add({type, context, std::move(body),
               [done = std::move(done)](const Status& status, Wire&, ReplicaId) { done(status); }});
 }
 
 void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) {
   Replica* replica = route_.here();
-  if (replica == nullptr || !asked_.Has(kRequestBytes)) return Ask(Say::kBarrier, context, {}, std::move(done));
-  asked_.Take(kRequestBytes);
+  if (replica == nullptr || !request_quota_.Has(kRequestBytes)) return Forward(MessageType::kBarrier, context, {}, std::move(done));
+  request_quota_.Acquire(kRequestBytes);
   replica->host().backend().ReadBarrier(context, [this, self = self_, context, done = std::move(done)](Status passed) {
     if (*self == nullptr) return;
-    asked_.Give(kRequestBytes);
-    if (!passed.ok() && !server_.serves()) return Ask(Say::kBarrier, context, {}, done);
+    request_quota_.Give(kRequestBytes);
+    if (!passed.ok() && !server_.serves()) return Forward(MessageType::kBarrier, context, {}, done);
     RecordFormerReplicaView();
     done(std::move(passed));
   });
@@ -143,7 +143,7 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query
   if (IsOneOf<coord::NodeCall>(query)) {
     return done(Status::FailedPrecondition("quorate: this concerns the whole fleet: ask through the space default"));
   }
-  if (IsOneOf<coord::MembersQuery>(query)) return TellMembers(std::move(done));
+  if (IsOneOf<coord::MembersQuery>(query)) return ListMembers(std::move(done));
   if (IsOneOf<coord::AwaitTicket>(query)) return Await(context, query, std::move(done));
   if (const auto* stop = std::get_if<coord::StopAwaiting>(&query)) {
     Stop(*stop);
@@ -165,11 +165,11 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
   coord::Backend* here = Readable();
   if (here == nullptr) {
     std::string encoded = Encode(!serializable, true, query);
-    calls_.Add({Say::kRead, std::move(context), std::move(encoded),
+    calls_.Add({MessageType::kRead, std::move(context), std::move(encoded),
                 [query = std::move(query), done = std::move(done)](const Status& status, Wire& in, ReplicaId) {
                   const std::uint64_t bytes = SizeIn(status, in);
                   if (bytes != 0) return done(edge::NotSmall<coord::Query>{query, bytes});
-                  done(AnswerIn(status, in, query.index()));
+                  done(DecodeAnswerReply(status, in, query.index()));
                 }});
   } else if (!serializable) {
     ReadBarrier(context,
@@ -177,7 +177,7 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
                   if (!passed.ok()) return done(Result<coord::Answer>(passed));
                   ReadIfSmall(std::move(context), true, std::move(query), std::move(done));
                 });
-  } else if (const std::uint64_t bytes = edge::Scale(query).Weigh(*here, context); bytes > edge::kSmallAnswerBytes) {
+  } else if (const std::uint64_t bytes = edge::Scale(query).Weigh(*here, context); bytes > edge::kSmallResponseBytes) {
     done(edge::NotSmall<coord::Query>{std::move(query), bytes});
   } else {
     ReadHere(*here, context, std::move(query), std::move(done));
@@ -186,7 +186,7 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
 
 void SpaceBackend::Admit(const coord::RequestContext& context, coord::Right right, Done done) {
   if (coord::Backend* here = Readable()) return here->Admit(context, right, std::move(done));
-  Ask(Say::kAdmit, context, Encode(right), std::move(done));
+  Forward(MessageType::kAdmit, context, Encode(right), std::move(done));
 }
 
 void SpaceBackend::Await(const coord::RequestContext& context, const coord::Query& query,
@@ -206,7 +206,7 @@ void SpaceBackend::Stop(const coord::StopAwaiting& stop) {
   if (!wait) return;
   const ReplicaId at =
       calls_.End(wait.mapped(), {StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"});
-  if (at) route_.Send(at, Encode(Say::kDrop, wait.mapped()));
+  if (at) route_.Send(at, Encode(MessageType::kDrop, wait.mapped()));
 }
 
 // All nodes, since each serves the space; clients pass over learners.
@@ -220,7 +220,7 @@ std::vector<coord::MemberInfo> SpaceBackend::Members() const {
   return nodes;
 }
 
-void SpaceBackend::TellMembers(std::function<void(Result<coord::Answer>)> done) {
+void SpaceBackend::ListMembers(std::function<void(Result<coord::Answer>)> done) {
   strand().RunOnMain([this, self = self_, done = std::move(done)]() mutable {
     strand().RunOnStrand([this, self, members = Members(), done = std::move(done)] {
       done(coord::Answer{cluster().revision, members});
@@ -234,7 +234,7 @@ void SpaceBackend::ResumeWatches() {
 }
 
 void SpaceBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to, Done done) {
-  Ask(Say::kMoveLeader, context, Encode(to), std::move(done));
+  Forward(MessageType::kMoveLeader, context, Encode(to), std::move(done));
 }
 
 Result<std::unique_ptr<coord::SnapshotDownload>> SpaceBackend::OpenSnapshot(coord::SnapshotFormat format) {
@@ -255,20 +255,20 @@ edge::MainThreadHub& SpaceBackend::hub() {
 
 void SpaceBackend::OnMessage(ReplicaId node, const Bytes& message) {
   Wire in(message);
-  Say say = Say::kEnter;
+  MessageType type = MessageType::kEnter;
   std::uint64_t id = kNoId;
-  if (!in.Get(&say, &id)) return;
-  if (say < Say::kView) return server_.OnMessage(node, say, id, in);
-  if (say >= Say::kBegun) {
-    if (node == route_.node()) watches_.OnMessage(say, id, in, message.size());
+  if (!in.Get(&type, &id)) return;
+  if (type < MessageType::kView) return server_.OnMessage(node, type, id, in);
+  if (type >= MessageType::kBegun) {
+    if (node == route_.node()) watches_.OnMessage(type, id, in, message.size());
     return;
   }
-  if (say == Say::kNotHere) route_.OnRefused(node);
-  if (coord::ClusterView view; (say == Say::kView || say == Say::kAnswer) && in.Get(&view)) {
-    say == Say::kView ? route_.OnView(node, view) : route_.See(node, view);
+  if (type == MessageType::kNotHere) route_.OnRefused(node);
+  if (coord::ClusterView view; (type == MessageType::kView || type == MessageType::kReply) && in.Get(&view)) {
+    type == MessageType::kView ? route_.OnView(node, view) : route_.See(node, view);
     Publish();
   }
-  calls_.OnMessage(node, say, id, in);
+  calls_.OnMessage(node, type, id, in);
 }
 
 void SpaceBackend::OnSilent(ReplicaId node) {

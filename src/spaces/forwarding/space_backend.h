@@ -36,7 +36,7 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
   void CancelWatch(coord::WatchHandle watch) override { watches_.Cancel(watch); }
   void AskProgress(std::vector<coord::WatchHandle> watches,
                    std::function<void(std::optional<Revision>)> done) override {
-    watches_.AskProgress(watches, std::move(done));
+    watches_.RequestProgress(watches, std::move(done));
   }
   void ResumeWatches() override;
   coord::ClusterView cluster() const override { return route_.view(); }
@@ -68,12 +68,12 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
   coord::Backend* Readable() const;  // the copy here, unless it is behind
   void ReadHere(coord::Backend& here, const coord::RequestContext& context, coord::Query&& query,
                 std::function<void(Result<coord::Answer>)>&& done);
-  void Ask(Say say, const coord::RequestContext& context, std::string body, Done done);
+  void Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done);
   void Await(const coord::RequestContext& context, const coord::Query& query,
              std::function<void(Result<coord::Answer>)> done);
   void Stop(const coord::StopAwaiting& stop);
   std::vector<coord::MemberInfo> Members() const;
-  void TellMembers(std::function<void(Result<coord::Answer>)> done);
+  void ListMembers(std::function<void(Result<coord::Answer>)> done);
   void RecordFormerReplicaView();
   void OnRoute();
   void Publish();
@@ -81,12 +81,12 @@ class SpaceBackend final : public coord::Backend, public edge::FastPath {
 
   ForwardingContext& context_;
   const GroupId group_;
-  Share asked_{context_.asked};
+  Share request_quota_{context_.request_pool};
   Share watching_{context_.watches};
   SpaceChannel channel_{context_, group_, std::bind_front(&SpaceBackend::OnMessage, this)};
   ForwardingServer server_{channel_};
   Route route_{channel_, server_, [this] { OnRoute(); }};
-  Calls calls_{channel_, route_, asked_, watching_};
+  Calls calls_{channel_, route_, request_quota_, watching_};
   Watches watches_{context_, route_, calls_, watching_};
   std::map<std::pair<coord::TicketId, std::uint64_t>, std::uint64_t> waits_;  // their calls, by ticket and listener
   std::optional<edge::MainThreadHub> hub_;

@@ -18,9 +18,9 @@ void Watches::Watch::OnEvents(std::int64_t id, Revision revision, std::vector<co
 }
 
 void Watches::Watch::OnCompacted(std::int64_t id, Revision compact_revision) {
-  coord::WatchSink* const told = sink;
+  coord::WatchSink* const client_sink = sink;
   all->Cancel(handle);
-  told->OnCompacted(id, compact_revision);
+  client_sink->OnCompacted(id, compact_revision);
 }
 
 Watches::~Watches() {
@@ -36,7 +36,7 @@ coord::WatchHandle Watches::Add(const coord::RequestContext& context, coord::Wat
     created(coord::errors::TooManyRequests());
     return 0;
   }
-  share_.Take(1);
+  share_.Acquire(1);
   const coord::WatchHandle handle = ++context_.last_id;
   Watch& watch = watches_[handle];
   watch.all = this;
@@ -59,9 +59,9 @@ void Watches::Begin(Watch& watch) {
     return OnBegun(watch, begun.status, begun.revision);
   }
   watch.at = ++context_.last_id;
-  watch.taken_bytes = 0;
+  watch.unacked_bytes = 0;
   away_[watch.at] = &watch;
-  route_.Send(route_.node(), Encode(Say::kWatch, watch.at, context, watch.request, route_.seen_revision()));
+  route_.Send(route_.node(), Encode(MessageType::kWatch, watch.at, context, watch.request, route_.seen_revision()));
 }
 
 void Watches::OnBegun(Watch& watch, const Status& status, Revision revision) {
@@ -80,7 +80,7 @@ void Watches::Withdraw(Watch& watch) {
   watch.begun = false;
   const std::uint64_t at = std::exchange(watch.at, 0);
   if (here_ != nullptr) return here_->host().machine().watches().Cancel(at);
-  if (away_.erase(at) != 0) route_.Send(route_.node(), Encode(Say::kDrop, at));
+  if (away_.erase(at) != 0) route_.Send(route_.node(), Encode(MessageType::kDrop, at));
 }
 
 void Watches::Cancel(coord::WatchHandle handle) {
@@ -115,9 +115,9 @@ void Watches::Mark() {
   }
 }
 
-void Watches::OnMessage(Say say, std::uint64_t id, Wire& in, std::size_t bytes) {
+void Watches::OnMessage(MessageType type, std::uint64_t id, Wire& in, std::size_t bytes) {
   Revision revision = 0;
-  if (std::vector<std::uint64_t> behind; say == Say::kReached && in.Get(&revision, &behind)) {
+  if (std::vector<std::uint64_t> behind; type == MessageType::kReached && in.Get(&revision, &behind)) {
     for (const auto& [at, watch] : away_) {
       if (watch->begun && !std::ranges::binary_search(behind, at)) watch->Reach(revision);
     }
@@ -125,10 +125,10 @@ void Watches::OnMessage(Say say, std::uint64_t id, Wire& in, std::size_t bytes) 
   const auto found = QUORATE_BUG(fleet_events_of_another_space) ? away_.lower_bound(id) : away_.find(id);
   if (found == away_.end()) return;
   Watch& watch = *found->second;
-  if (Status status; say == Say::kBegun && in.Get(&status, &revision)) return OnBegun(watch, status, revision);
+  if (Status status; type == MessageType::kBegun && in.Get(&status, &revision)) return OnBegun(watch, status, revision);
   if (!watch.begun) return;
-  if (say == Say::kEvents) return OnEvents(watch, in, bytes);
-  if (say == Say::kCompacted && in.Get(&revision)) watch.OnCompacted(watch.request.id, revision);
+  if (type == MessageType::kEvents) return OnEvents(watch, in, bytes);
+  if (type == MessageType::kCompacted && in.Get(&revision)) watch.OnCompacted(watch.request.id, revision);
 }
 
 void Watches::OnEvents(Watch& watch, Wire& in, std::size_t bytes) {
@@ -141,9 +141,9 @@ void Watches::OnEvents(Watch& watch, Wire& in, std::size_t bytes) {
     resting_.insert(watch.handle);
     return;
   }
-  watch.taken_bytes += bytes;
-  if (watch.taken_bytes >= kWatchWindowBytes / 4) {
-    route_.Send(route_.node(), Encode(Say::kTaken, watch.at, std::exchange(watch.taken_bytes, 0)));
+  watch.unacked_bytes += bytes;
+  if (watch.unacked_bytes >= kWatchWindowBytes / 4) {
+    route_.Send(route_.node(), Encode(MessageType::kWatchAck, watch.at, std::exchange(watch.unacked_bytes, 0)));
   }
   watch.OnEvents(watch.request.id, revision, std::move(events));
 }
@@ -157,7 +157,7 @@ void Watches::Wake() {
   });
 }
 
-void Watches::AskProgress(const std::vector<coord::WatchHandle>& handles,
+void Watches::RequestProgress(const std::vector<coord::WatchHandle>& handles,
                           std::function<void(std::optional<Revision>)> done) {
   std::vector<std::uint64_t> places;
   for (const coord::WatchHandle handle : handles) {
@@ -165,16 +165,16 @@ void Watches::AskProgress(const std::vector<coord::WatchHandle>& handles,
     if (found == watches_.end() || found->second.at == 0) return done(std::nullopt);
     places.push_back(found->second.at);
   }
-  auto answer = [this, handles, done = std::move(done)](std::optional<Revision> reached) {
+  auto on_progress = [this, handles, done = std::move(done)](std::optional<Revision> reached) {
     if (!reached) return done(reached);
     for (const coord::WatchHandle handle : handles) watches_.at(handle).Reach(*reached);
     done(reached);
   };
-  if (here_ != nullptr) return here_->host().backend().AskProgress(std::move(places), std::move(answer));
-  calls_.Add({Say::kProgress, {}, Encode(places), [this, places, answer](const Status& status, Wire& in, ReplicaId) {
+  if (here_ != nullptr) return here_->host().backend().AskProgress(std::move(places), std::move(on_progress));
+  calls_.Add({MessageType::kProgress, {}, Encode(places), [this, places, on_progress](const Status& status, Wire& in, ReplicaId) {
                 std::optional<Revision> reached;
                 const auto stayed = [this](std::uint64_t id) { return away_.contains(id); };
-                answer(status.ok() && in.Get(&reached) && std::ranges::all_of(places, stayed) ? reached : std::nullopt);
+                on_progress(status.ok() && in.Get(&reached) && std::ranges::all_of(places, stayed) ? reached : std::nullopt);
               }});
 }
 

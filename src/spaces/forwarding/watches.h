@@ -28,11 +28,11 @@ class Watches {
   coord::WatchHandle Add(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                          std::function<void(Result<Revision>)> created);
   void Cancel(coord::WatchHandle handle);
-  void AskProgress(const std::vector<coord::WatchHandle>& handles, std::function<void(std::optional<Revision>)> done);
+  void RequestProgress(const std::vector<coord::WatchHandle>& handles, std::function<void(std::optional<Revision>)> done);
   void Wake();  // those that rest, if they can take
 
   void OnRoute();
-  void OnMessage(Say say, std::uint64_t id, Wire& in, std::size_t bytes);  // from the route's node
+  void OnMessage(MessageType type, std::uint64_t id, Wire& in, std::size_t bytes);  // from the route's node
   void Mark();                                                             // by the copy here
   bool empty() const { return watches_.empty(); }
 
@@ -53,7 +53,7 @@ class Watches {
     coord::WatchSink* sink = nullptr;
     std::unique_ptr<Creation> creation;  // until a copy has let it begin
     std::uint64_t at = 0;                // its handle at the hub here, or its id at another node; 0: nowhere
-    std::uint64_t taken_bytes = 0;       // that the other node was not told of
+    std::uint64_t unacked_bytes = 0;       // that the other node was not told of
     bool begun = false;                  // there
   };
 

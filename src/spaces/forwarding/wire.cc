@@ -58,10 +58,10 @@ void Pass(Wire& wire, Status& status) {
 static void Pass(Wire& wire, coord::Identity& who) {
   wire(who.principal, who.auth_revision);
 }
-static void Pass(Wire& wire, coord::ShownUser& user) {
+static void Pass(Wire& wire, coord::UserCredential& user) {
   wire(user.name);
 }
-static void Pass(Wire& wire, coord::ShownToken& token) {
+static void Pass(Wire& wire, coord::TokenCredential& token) {
   wire(token.index, token.secret_digest);
 }
 void Pass(Wire& wire, coord::RequestContext& context) {
@@ -277,40 +277,40 @@ void Pass(Wire& wire, coord::Answer& answer) {
 namespace {
 
 template <class Query>
-struct AnswerTo;
+struct AnswerTypeOf;
 template <class Body>
 using Is = std::type_identity<Body>;
 // clang-format off
-template <> struct AnswerTo<coord::RangeQuery> : Is<coord::RangeAnswer> {};
-template <> struct AnswerTo<coord::TxnQuery> : Is<coord::TxnResponse> {};
-template <> struct AnswerTo<coord::SizeQuery> : Is<std::uint64_t> {};
-template <> struct AnswerTo<coord::HashQuery> : Is<coord::HashKv> {};
-template <> struct AnswerTo<coord::LeaseQuery> : Is<std::optional<coord::LeaseInfo>> {};
-template <> struct AnswerTo<coord::LeasesQuery> : Is<coord::LeaseIds> {};
-template <> struct AnswerTo<coord::MembersQuery> : Is<std::vector<coord::MemberInfo>> {};
-template <> struct AnswerTo<coord::StatusQuery> : Is<coord::StatusInfo> {};
-template <> struct AnswerTo<coord::AuthQuery> : Is<coord::AuthState> {};
-template <> struct AnswerTo<coord::UserQuery> : Is<coord::UserRecord> {};
-template <> struct AnswerTo<coord::RoleQuery> : Is<coord::RoleRecord> {};
-template <> struct AnswerTo<coord::NamesQuery> : Is<coord::Names> {};
-template <> struct AnswerTo<coord::PasswordQuery> : Is<coord::PasswordInfo> {};
-template <> struct AnswerTo<coord::MayReadQuery> : Is<std::monostate> {};
-template <> struct AnswerTo<coord::TokenQuery> : Is<coord::TokenInfo> {};
-template <> struct AnswerTo<coord::LocksQuery> : Is<coord::LockList> {};
-template <> struct AnswerTo<coord::AwaitTicket> : Is<coord::TicketState> {};
-template <> struct AnswerTo<coord::StopAwaiting> : Is<std::monostate> {};
-template <> struct AnswerTo<coord::NodeCall> : Is<std::string> {};
-template <> struct AnswerTo<coord::PartQuery> : Is<coord::PartReply> {};
+template <> struct AnswerTypeOf<coord::RangeQuery> : Is<coord::RangeAnswer> {};
+template <> struct AnswerTypeOf<coord::TxnQuery> : Is<coord::TxnResponse> {};
+template <> struct AnswerTypeOf<coord::SizeQuery> : Is<std::uint64_t> {};
+template <> struct AnswerTypeOf<coord::HashQuery> : Is<coord::HashKv> {};
+template <> struct AnswerTypeOf<coord::LeaseQuery> : Is<std::optional<coord::LeaseInfo>> {};
+template <> struct AnswerTypeOf<coord::LeasesQuery> : Is<coord::LeaseIds> {};
+template <> struct AnswerTypeOf<coord::MembersQuery> : Is<std::vector<coord::MemberInfo>> {};
+template <> struct AnswerTypeOf<coord::StatusQuery> : Is<coord::StatusInfo> {};
+template <> struct AnswerTypeOf<coord::AuthQuery> : Is<coord::AuthState> {};
+template <> struct AnswerTypeOf<coord::UserQuery> : Is<coord::UserRecord> {};
+template <> struct AnswerTypeOf<coord::RoleQuery> : Is<coord::RoleRecord> {};
+template <> struct AnswerTypeOf<coord::NamesQuery> : Is<coord::Names> {};
+template <> struct AnswerTypeOf<coord::PasswordQuery> : Is<coord::PasswordInfo> {};
+template <> struct AnswerTypeOf<coord::MayReadQuery> : Is<std::monostate> {};
+template <> struct AnswerTypeOf<coord::TokenQuery> : Is<coord::TokenInfo> {};
+template <> struct AnswerTypeOf<coord::LocksQuery> : Is<coord::LockList> {};
+template <> struct AnswerTypeOf<coord::AwaitTicket> : Is<coord::TicketState> {};
+template <> struct AnswerTypeOf<coord::StopAwaiting> : Is<std::monostate> {};
+template <> struct AnswerTypeOf<coord::NodeCall> : Is<std::string> {};
+template <> struct AnswerTypeOf<coord::PartQuery> : Is<coord::PartReply> {};
 // clang-format on
 
 template <class... Each>
 constexpr auto Blanks(Is<std::variant<Each...>>) {
-  return std::array{+[] { return coord::AnswerBody(std::in_place_type<typename AnswerTo<Each>::type>); }...};
+  return std::array{+[] { return coord::AnswerBody(std::in_place_type<typename AnswerTypeOf<Each>::type>); }...};
 }
 
 }  // namespace
 
-coord::Answer BlankAnswer(std::size_t query) {
+coord::Answer EmptyAnswerFor(std::size_t query) {
   static constexpr auto kBlanks = Blanks(Is<coord::Query>());
   return {0, kBlanks.at(query)()};
 }

@@ -19,12 +19,12 @@
 namespace quorate::fleet::remote {
 
 // A message is this, an id that its asker has chosen, and what is named here.
-enum class Say : std::uint8_t {
+enum class MessageType : std::uint8_t {
   // ---- to a desk
   kEnter = 1,
   kLeave = 2,
   kWatch = 3,  // RequestContext, WatchRequest, the newest revision that the asker has seen
-  kTaken = 4,  // bytes of a watch's events
+  kWatchAck = 4,  // bytes of a watch's events
   kDrop = 5,   // a watch, a wait for a ticket, or a download
   // Calls. Each begins with the index that the copy must have applied, the time that is left, and a RequestContext.
   kPropose = 16,     // only if its answer is small, Command
@@ -37,7 +37,7 @@ enum class Say : std::uint8_t {
   // ---- from a desk
   kView = 64,       // ClusterView
   kNotHere = 65,    // the asker is no guest; the call, if one is named, was not begun
-  kAnswer = 66,     // ClusterView, Status, and if that is ok what was asked for
+  kReply = 66,     // ClusterView, Status, and if that is ok what was asked for
   kWaits = 67,      // for its ticket, and may
   kBegun = 68,      // Status, revision
   kEvents = 69,     // revision, events
@@ -119,6 +119,6 @@ void Pass(Wire& wire, coord::WatchRequest& request);
 void Pass(Wire& wire, coord::WatchEvent& event);
 
 // With the type of body that the query of this index is answered with.
-coord::Answer BlankAnswer(std::size_t query);
+coord::Answer EmptyAnswerFor(std::size_t query);
 
 }  // namespace quorate::fleet::remote

@@ -22,8 +22,8 @@ void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank =
   for (std::size_t at = 0; at < bytes.size(); ++at) {
     EXPECT_EQ(again(bytes.substr(0, at)), "refused");
     for (int other = 0; other < 256; ++other) {
-      const std::string taken = again(std::string(bytes).replace(at, 1, 1, static_cast<char>(other)));
-      EXPECT_TRUE(taken == "refused" || again(Unhex(taken)) == taken) << taken;
+      const std::string reencoded = again(std::string(bytes).replace(at, 1, 1, static_cast<char>(other)));
+      EXPECT_TRUE(reencoded == "refused" || again(Unhex(reencoded)) == reencoded) << reencoded;
     }
   }
 }
@@ -31,7 +31,7 @@ void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank =
 TEST(RemoteWire, BytesArePinned) {
   const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
   ExpectOnWire(Status(StatusCode::kUnavailable, "no", 53), "0e35026e6f");
-  ExpectOnWire(coord::RequestContext{0, coord::ShownToken{LogIndex(5), "d"}, 9}, "0205016409");
+  ExpectOnWire(coord::RequestContext{0, coord::TokenCredential{LogIndex(5), "d"}, 9}, "0205016409");
   ExpectOnWire(coord::ClusterView{{}, {}, ReplicaId(1), 2, LogIndex(3), LogIndex(4), false, 5, true, 6},
                "010203040a0106");
   ExpectOnWire(coord::WatchRequest{"a", "b", 3, true}, "0161016206010000");
@@ -41,7 +41,7 @@ TEST(RemoteWire, BytesArePinned) {
   ExpectOnWire<coord::Query>(coord::AwaitTicket{"l", 7, true}, "10016c0701");
   ExpectOnWire<coord::Query>(coord::PartQuery{"p"}, "130170");
   ExpectOnWire(coord::Answer{3, coord::RangeAnswer{{{kv}, true, 2}, "r"}}, "0601016b01760204060801040172",
-               BlankAnswer(0));
+               EmptyAnswerFor(0));
   coord::CommandOutcome blank;
   blank.kind = coord::CommandBody(coord::TxnRequest()).index();
   coord::CommandOutcome outcome = blank;
@@ -65,7 +65,7 @@ TEST(RemoteWire, RefusesWhatNoBackendCouldTake) {
   std::string nested = "00";
   for (int depth = 0; depth < 100'000; ++depth) nested += "010103";
   const Bytes message(Unhex(nested + "0000"));
-  coord::Answer answer = BlankAnswer(coord::Query(coord::TxnQuery()).index());
+  coord::Answer answer = EmptyAnswerFor(coord::Query(coord::TxnQuery()).index());
   EXPECT_FALSE(Wire(message).Get(&answer));
 }
 

@@ -29,11 +29,11 @@ class SpaceManager {
               first_group,
               Router(node.transport, BeatsOfSilence(options.host.group))} {}
 
-  void OnApplied() { replicas_.Look(); }  // of group 1, and when its tables are of the present
+  void OnApplied() { replicas_.SyncWithTable(); }  // of group 1, and when its tables are of the present
   // With group 1's chores.
   void Tick() {
     if (!context_.table().all().empty() || !replicas_.all().empty()) context_.router.Beat();
-    replicas_.Look();
+    replicas_.SyncWithTable();
     repairer_.Tick();
     budget_.Tick();
   }

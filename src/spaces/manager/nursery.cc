@@ -73,12 +73,12 @@ struct SpaceRestorer::Restore {
   std::uint64_t fed_ns = 0;
 };
 
-void SpaceRestorer::Begin(coord::Space asked, bool replace, std::function<void(Result<GroupId>)> done) {
+void SpaceRestorer::Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done) {
   const auto group = std::make_shared<GroupId>();
-  const auto attempt = [this, alive = std::weak_ptr(alive_), asked = std::move(asked), replace,
+  const auto attempt = [this, alive = std::weak_ptr(alive_), requested = std::move(requested), replace,
                         group](const Done& ended) {
     if (alive.expired()) return;
-    Result<coord::Space> row = PrepareRestore(asked, replace);
+    Result<coord::Space> row = PrepareRestore(requested, replace);
     if (!row.ok()) return ended(row.status());
     *group = row->group;
     restores_.at(*group)->waiting = ended;
@@ -88,12 +88,12 @@ void SpaceRestorer::Begin(coord::Space asked, bool replace, std::function<void(R
       attempt, [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
 }
 
-Result<coord::Space> SpaceRestorer::PrepareRestore(coord::Space asked, bool replace) {
+Result<coord::Space> SpaceRestorer::PrepareRestore(coord::Space requested, bool replace) {
   if (restores_.size() >= kRestoresMax) {
     return Status::ResourceExhausted("quorate: this node restores " + std::to_string(kRestoresMax) +
                                      " spaces already");
   }
-  Result<coord::Space> row = manager_.admin().NewRow(std::move(asked));
+  Result<coord::Space> row = manager_.admin().NewRow(std::move(requested));
   if (!row.ok()) return row;
   const ReplicaId replica = coord::MakeReplicaId(context_.self, row->generation);
   row->phase = coord::Space::Phase::kRestoring;
@@ -134,13 +134,13 @@ void SpaceRestorer::Add(GroupId group, std::string_view bytes, Done done) {
   }
   Restore& restore = *found->second;
   restore.waiting = std::move(done);
-  const Status taken = Take(restore, bytes);
+  const Status parse_status = ParseChunk(restore, bytes);
   std::vector<replica::SnapshotRow> rows = restore.reader.TakeRows();
-  if (!taken.ok() || rows.empty()) return OnAdded(group, taken);
+  if (!parse_status.ok() || rows.empty()) return OnAdded(group, parse_status);
   restore.sink->Add(std::move(rows), Then(group, &SpaceRestorer::OnAdded));
 }
 
-Status SpaceRestorer::Take(Restore& restore, std::string_view bytes) const {
+Status SpaceRestorer::ParseChunk(Restore& restore, std::string_view bytes) const {
   if (context_.node.log.low_on_room()) return Status::ResourceExhausted("quorate: this node's disk is full");
   RETURN_IF_ERROR(restore.reader.Add(bytes));
   const std::optional<replica::SnapshotHeader>& header = restore.reader.header();
@@ -202,7 +202,7 @@ void SpaceRestorer::Tick() {
     const coord::Space* named = context_.table().Named(space.name);
     const GroupId holder = named == nullptr ? group : named->group;
     ++awaited_;
-    manager_.status_collector().Take(holder, [this, alive = std::weak_ptr(alive_), space, holder](const Reports& reports) {
+    manager_.status_collector().Collect(holder, [this, alive = std::weak_ptr(alive_), space, holder](const Reports& reports) {
       if (alive.expired()) return;
       --awaited_;
       const ReplicaReport* foremost = Foremost(reports, holder);
@@ -227,7 +227,7 @@ void SpaceRestorer::LetServe(coord::Space space, bool old_is_led) {
     space.ports = std::exchange(old.ports, {});
     const bool serves = old.phase == coord::Space::Phase::kServing;
     if (serves) ++old.generation;
-    const bool closes = serves && old_is_led && MajorityIsHeard(old.voters, manager_.repairer().nodes());
+    const bool closes = serves && old_is_led && IsMajorityReachable(old.voters, manager_.repairer().nodes());
     old.phase = closes ? coord::Space::Phase::kClosing : coord::Space::Phase::kForced;
     put(std::move(old));
   }

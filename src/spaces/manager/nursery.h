@@ -27,7 +27,7 @@ class SpaceRestorer {
   explicit SpaceRestorer(SpaceManager& manager) : manager_(manager), context_(manager.context()) {}
 
   // `asked` as for Admin::Create.
-  void Begin(coord::Space asked, bool replace, std::function<void(Result<GroupId>)> done);
+  void Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done);
   // The next bytes of the file, one call at a time. After a failure, or half a minute without any, nothing is left.
   void Add(GroupId group, std::string_view bytes, Done done);
   void Tick();
@@ -35,8 +35,8 @@ class SpaceRestorer {
  private:
   struct Restore;
 
-  Result<coord::Space> PrepareRestore(coord::Space asked, bool replace);
-  Status Take(Restore& restore, std::string_view bytes) const;
+  Result<coord::Space> PrepareRestore(coord::Space requested, bool replace);
+  Status ParseChunk(Restore& restore, std::string_view bytes) const;
   void OnAdded(GroupId group, const Status& status);
   void OnWhole(GroupId group, const Status& status);
   void GiveUp(GroupId group, const Status& why);

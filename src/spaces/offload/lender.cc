@@ -52,7 +52,7 @@ void SpaceScheduler::Tick() {
   if (++ticks_ % kRateTicks == 0) Even(assignments, reactors_.size(), options);
   for (auto at = states_.begin(); at != states_.end();) {
     auto& [group, state] = *at;
-    if (state.space != nullptr) Follow(group, state);
+    if (state.space != nullptr) ApplyAssignment(group, state);
     const bool over = !std::exchange(state.noticed, false) && state.assignment.load == 0 && state.space == nullptr;
     at = over ? states_.erase(at) : std::next(at);
   }
@@ -69,11 +69,11 @@ void SpaceScheduler::Measure(GroupId group, SpaceState& state) {
     state.space = &open_(group);
     state.backend_ref = state.space->NewReference();
   }
-  if (state.space != nullptr) state.assignment.asked_from = state.space->hub().asked_from;
+  if (state.space != nullptr) state.assignment.client_reactor = state.space->hub().client_reactor;
 }
 
 // Its connections stay where they are while it is only needed at home.
-void SpaceScheduler::Follow(GroupId group, SpaceState& state) {
+void SpaceScheduler::ApplyAssignment(GroupId group, SpaceState& state) {
   SpaceBackend& space = *state.space;
   const std::size_t reactor = state.assignment.reactor;
   if (space.hub().reactor != reactor) space.hub().reactor = reactor;
@@ -87,10 +87,10 @@ void SpaceScheduler::Follow(GroupId group, SpaceState& state) {
     return space.strand().Reclaim();
   }
   if (state.offloaded_to != 0) return Visit(group, state);
-  if (space.strand().TakeWasKept()) state.rest_ticks = context_.space_context.options.offload.rest_ticks;
+  if (space.strand().TakeWasPinned()) state.rest_ticks = context_.space_context.options.offload.rest_ticks;
   if (state.rest_ticks > 0) {
     --state.rest_ticks;
-  } else if (reactor != 0 && !space.strand().kept() && context_.space_context.IsTableReplayed() && IsSteady(space)) {
+  } else if (reactor != 0 && !space.strand().pinned() && context_.space_context.IsTableReplayed() && IsSteady(space)) {
     space.server().replica()->Offload(*reactors_[reactor - 1], [&space] { space.OnApplied(); });
     state.offloaded_to = reactor;
     ++offload_count_;
@@ -103,7 +103,7 @@ void SpaceScheduler::Follow(GroupId group, SpaceState& state) {
 // Home's observers have missed what it applied.
 void SpaceScheduler::OnReturned(GroupId group, SpaceState& state) {
   state.offloaded_to = 0;
-  if (Replica* replica = context_.replicas.Find(group)) context_.replicas.TellApplied(*replica);
+  if (Replica* replica = context_.replicas.Find(group)) context_.replicas.NotifyApplied(*replica);
 }
 
 // In the place of its tick at home. It may have been recalled when this runs, and its copy may have ended.
@@ -113,7 +113,7 @@ void SpaceScheduler::Visit(GroupId group, SpaceState& state) {
     std::optional<Replica::Figures> figures;
     if (space.strand().offloaded()) {
       space.Tick();
-      if (IsSteady(space)) figures = space.server().replica()->Look();
+      if (IsSteady(space)) figures = space.server().replica()->CollectStats();
     }
     space.strand().RunOnMain([this, group, &state, figures = std::move(figures)] {
       state.visited = false;

@@ -46,7 +46,7 @@ class SpaceScheduler {
   };
 
   void Measure(GroupId group, SpaceState& state);
-  void Follow(GroupId group, SpaceState& state);
+  void ApplyAssignment(GroupId group, SpaceState& state);
   void OnReturned(GroupId group, SpaceState& state);
   void Visit(GroupId group, SpaceState& state);
   bool IsSteady(SpaceBackend& space) const;

@@ -44,7 +44,7 @@ void Place(const std::vector<SpaceAssignment*>& assignments, std::uint64_t other
   std::vector<std::uint64_t> loads = LoadsOf(assignments, reactors);
   std::ranges::stable_sort(fresh, std::greater(), &SpaceAssignment::load);
   for (SpaceAssignment* assignment : fresh) {
-    const std::size_t near = assignment->asked_from;
+    const std::size_t near = assignment->client_reactor;
     const bool fits = near != 0 && near <= reactors && loads[near] + assignment->load / 2 <= offloaded_load / reactors;
     assignment->reactor = fits ? near : Calmest(loads);
     loads[assignment->reactor] += assignment->load;

@@ -20,7 +20,7 @@ struct OffloadCounts {
 struct SpaceAssignment {
   std::uint64_t load = 0;
   std::size_t reactor = 0;     // 0: home
-  std::size_t asked_from = 0;  // the reactor of a recent client, who may not be able to follow
+  std::size_t client_reactor = 0;  // the reactor of a recent client, who may not be able to follow
 };
 
 // Sets each claim's reactor. `other_load` is home's besides.

@@ -56,7 +56,7 @@ TEST_F(OffloadPolicyTest, WhatIsLentComesBackOnlyWellBeyondTheBounds) {
 }
 
 TEST_F(OffloadPolicyTest, ASpaceGoesToItsClientsWhileThereIsRoom) {
-  assignments_.assign(6, {.asked_from = 3});
+  assignments_.assign(6, {.client_reactor = 3});
   EXPECT_EQ(With(std::vector<std::uint64_t>(6, 500)), (At{3, 3, 1, 2, 1, 2}));
 }
 

@@ -13,7 +13,7 @@ constexpr std::size_t kPortsMax = 8;
 constexpr std::size_t kDefaultReplicas = 3;
 constexpr std::uint64_t kLevelTurnNs = 200'000'000;
 
-Status CheckAsked(const coord::Space& space) {
+Status ValidateSettings(const coord::Space& space) {
   if (space.replica_count == 0 || space.replica_count > coord::kReplicasMax) {
     return Status::InvalidArgument("quorate: a space has 1 to " + std::to_string(coord::kReplicasMax) + " copies");
   }
@@ -110,30 +110,30 @@ void Admin::OnRow(const std::string& name, std::function<Status(coord::Space&)> 
   OnTable(attempt, std::move(done));
 }
 
-Result<coord::Space> Admin::NewRow(coord::Space asked) const {
-  RETURN_IF_ERROR(CheckLabel("space", asked.name));
-  if (asked.name == coord::kDefaultSpace)
+Result<coord::Space> Admin::NewRow(coord::Space requested) const {
+  RETURN_IF_ERROR(CheckLabel("space", requested.name));
+  if (requested.name == coord::kDefaultSpace)
     return Status(StatusCode::kAlreadyExists, "quorate: space default exists already");
   const Nodes nodes = repairer_.nodes();
-  if (asked.replica_count == 0) {
+  if (requested.replica_count == 0) {
     const std::size_t usable =
         std::ranges::count_if(nodes, [](const auto& n) { return !n.name.empty() && !n.draining; });
-    asked.replica_count = asked.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kDefaultReplicas) : asked.nodes.size();
+    requested.replica_count = requested.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kDefaultReplicas) : requested.nodes.size();
   }
-  RETURN_IF_ERROR(CheckAsked(asked));
-  RETURN_IF_ERROR(CheckNamedNodes(asked, nodes));
+  RETURN_IF_ERROR(ValidateSettings(requested));
+  RETURN_IF_ERROR(CheckNamedNodes(requested, nodes));
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
-  asked.group = GroupId(kLowestGroup + context_.random.Below(kLowestGroup));
-  asked.version = 0;
-  asked.created_ms = context_.node.clock.WallNs() / 1'000'000;
-  RETURN_IF_ERROR(PlaceFirst(asked, nodes));
-  return asked;
+  requested.group = GroupId(kLowestGroup + context_.random.Below(kLowestGroup));
+  requested.version = 0;
+  requested.created_ms = context_.node.clock.WallNs() / 1'000'000;
+  RETURN_IF_ERROR(PlaceFirst(requested, nodes));
+  return requested;
 }
 
-void Admin::Create(coord::Space asked, std::function<void(Result<GroupId>)> done) {
+void Admin::Create(coord::Space requested, std::function<void(Result<GroupId>)> done) {
   const auto group = std::make_shared<GroupId>();
-  const auto attempt = [this, asked = std::move(asked), group](const Done& ended) {
-    Result<coord::Space> space = NewRow(asked);
+  const auto attempt = [this, requested = std::move(requested), group](const Done& ended) {
+    Result<coord::Space> space = NewRow(requested);
     if (!space.ok()) return ended(space.status());
     *group = space->group;
     context_.Put(*std::move(space), ended);
@@ -150,7 +150,7 @@ void Admin::Update(const std::string& name, std::function<Status(coord::Space&)>
     RETURN_IF_ERROR(CheckServing(space));
     RETURN_IF_ERROR(change(space));
     const Nodes nodes = repairer_.nodes();
-    RETURN_IF_ERROR(CheckAsked(space));
+    RETURN_IF_ERROR(ValidateSettings(space));
     if (space.nodes != named) RETURN_IF_ERROR(CheckNamedNodes(space, nodes));
     return places() == before ? Status() : CheckCapacity(space, nodes);
   };
@@ -164,7 +164,7 @@ void Admin::Delete(const std::string& name, bool force, Done done) {
     if (!space.ok()) return ended(space.status());
     if (space->phase == Phase::kRestoring) return context_.Erase(*space, ended);  // no node serves it
     const bool serves = space->phase == Phase::kServing;
-    if (serves && !force && !MajorityIsHeard(space->voters, repairer_.nodes())) {
+    if (serves && !force && !IsMajorityReachable(space->voters, repairer_.nodes())) {
       return ended(Status::FailedPrecondition("quorate: most copies of space " + name +
                                               " cannot be reached: only --force deletes it now"));
     }
@@ -206,8 +206,8 @@ void Admin::MoveLeader(const std::string& name, const std::string& to, Done done
     const Result<NodeFacts> node = NodeNamed(repairer_.nodes(), to);
     if (!node.ok()) return ended(node.status());
     if (!coord::ReplicaOnNode(node->id, space->wanted)) return ended(NoReplicaError(to, *space));
-    if (!node->heard) return ended(Status::FailedPrecondition("quorate: node " + to + " cannot be reached"));
-    collector_.AskToLead(*space, node->id);
+    if (!node->reachable) return ended(Status::FailedPrecondition("quorate: node " + to + " cannot be reached"));
+    collector_.RequestLeadershipTransfer(*space, node->id);
     ended({});
   };
   OnTable(attempt, std::move(done));

@@ -23,7 +23,7 @@ class Admin {
 
   // Of `asked`, name, protocol and "what was asked for" count. No copies: as many as it names nodes, else three, or
   // all nodes where there are fewer.
-  void Create(coord::Space asked, std::function<void(Result<GroupId>)> done);
+  void Create(coord::Space requested, std::function<void(Result<GroupId>)> done);
   void Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
   void Delete(const std::string& name, bool force, Done done);
   // Between nodes. RESOURCE_EXHAUSTED: not yet; as many move as the policy allows, or this space does.
@@ -37,7 +37,7 @@ class Admin {
   // Runs `attempt` on the present table, and again if it ends with Reason::kFleetChanged.
   void OnTable(std::function<void(Done)> attempt, Done done, int attempts = 10);
   // The row of a space that does not exist yet: checked, with its id and its first copies.
-  Result<coord::Space> NewRow(coord::Space asked) const;
+  Result<coord::Space> NewRow(coord::Space requested) const;
   Result<coord::Space> Row(const std::string& name) const;
 
  private:

@@ -96,7 +96,7 @@ void SpreadLeaders(std::vector<Weighed>& all, const Nodes& nodes, std::vector<Pl
       const NodeFacts* from = FindNode(nodes, one.leader);
       if (from == nullptr) continue;
       const NodeFacts* to = Shift(one.as_leader, one.leader, nodes, burdens, [&](const NodeFacts& node) {
-        return node.heard && !node.draining && coord::ReplicaOnNode(node.id, one.space.wanted);
+        return node.reachable && !node.draining && coord::ReplicaOnNode(node.id, one.space.wanted);
       });
       if (to == nullptr) continue;
       moved = true;

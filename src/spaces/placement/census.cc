@@ -17,7 +17,7 @@ namespace {
 constexpr std::uint64_t kStatusTimeoutNs = 1'000'000'000;
 
 // A frame is one of these, a group and a number: the round, or who is to lead. Behind kTell's follow the reports.
-enum class StatusMessage : std::uint8_t { kAsk = 1, kTell = 2, kHandOver = 3 };
+enum class StatusMessage : std::uint8_t { kRequest = 1, kResponse = 2, kHandOver = 3 };
 
 Writer StatusFrame(StatusMessage word, GroupId group, std::uint64_t number) {
   Writer out = Router::Frame(Channel::kStatus);
@@ -31,7 +31,7 @@ Writer StatusFrame(StatusMessage word, GroupId group, std::uint64_t number) {
 
 StatusCollector::StatusCollector(SpaceContext& context, ReplicaSet& replicas) : context_(context), replicas_(replicas) {
   context_.router.Listen(Channel::kStatus, this);
-  context_.collect_status = std::bind_front(&StatusCollector::Take, this);
+  context_.collect_status = std::bind_front(&StatusCollector::Collect, this);
 }
 
 StatusCollector::~StatusCollector() {
@@ -51,7 +51,7 @@ std::vector<ReplicaReport> StatusCollector::Own(GroupId only) const {
   return reports;
 }
 
-void StatusCollector::Take(GroupId only, std::function<void(Reports)> done) {
+void StatusCollector::Collect(GroupId only, std::function<void(Reports)> done) {
   if (context_.table().all().empty()) return done({});
   const std::uint64_t number = ++last_round_;
   Round& round = rounds_[number];
@@ -61,12 +61,12 @@ void StatusCollector::Take(GroupId only, std::function<void(Reports)> done) {
   for (const auto& [node_tag, peer] : context_.router.peers()) {
     if (!context_.Hears(peer.node)) continue;
     round.awaited.insert(peer.node);
-    context_.router.Send(peer.node, StatusFrame(StatusMessage::kAsk, only, number));
+    context_.router.Send(peer.node, StatusFrame(StatusMessage::kRequest, only, number));
   }
-  OnTold(context_.self, number, Own(only));
+  OnReports(context_.self, number, Own(only));
 }
 
-void StatusCollector::AskToLead(const coord::Space& space, ReplicaId node) {
+void StatusCollector::RequestLeadershipTransfer(const coord::Space& space, ReplicaId node) {
   for (const ReplicaId replica : space.placed()) {
     if (!context_.router.Hears(replica)) continue;
     context_.router.Send(context_.NodeOf(replica), StatusFrame(StatusMessage::kHandOver, space.group, node.value));
@@ -87,22 +87,22 @@ void StatusCollector::OnFrame(ReplicaId node, Bytes body) {
   const auto group = in.GetId<GroupId>();
   const std::uint64_t number = in.GetVarint();
   std::vector<ReplicaReport> reports;
-  if (word == StatusMessage::kTell) coord::DecodeField(&in, &reports);
+  if (word == StatusMessage::kResponse) coord::DecodeField(&in, &reports);
   if (!in.ok()) return;
   switch (word) {
-    case StatusMessage::kAsk: {
-      Writer out = StatusFrame(StatusMessage::kTell, group, number);
+    case StatusMessage::kRequest: {
+      Writer out = StatusFrame(StatusMessage::kResponse, group, number);
       coord::EncodeField(Own(group), &out);
       return context_.router.Send(node, std::move(out));
     }
-    case StatusMessage::kTell:
-      return OnTold(node, number, std::move(reports));
+    case StatusMessage::kResponse:
+      return OnReports(node, number, std::move(reports));
     case StatusMessage::kHandOver:
       return HandOver(group, ReplicaId(number));
   }
 }
 
-void StatusCollector::OnTold(ReplicaId node, std::uint64_t round, std::vector<ReplicaReport> reports) {
+void StatusCollector::OnReports(ReplicaId node, std::uint64_t round, std::vector<ReplicaReport> reports) {
   const auto found = rounds_.find(round);
   if (found == rounds_.end() || found->second.awaited.erase(node) == 0) return;
   for (ReplicaReport& report : reports) found->second.reports[report.group].push_back(std::move(report));

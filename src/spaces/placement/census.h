@@ -24,9 +24,9 @@ class StatusCollector final : private ChannelListener {
   // `only` 0: of all spaces.
   std::vector<ReplicaReport> Own(GroupId only = {}) const;
   // Without the nodes that do not answer within a second. `done` may be called from inside.
-  void Take(GroupId only, std::function<void(Reports)> done);
+  void Collect(GroupId only, std::function<void(Reports)> done);
   // Whoever leads hands over, if it can.
-  void AskToLead(const coord::Space& space, ReplicaId node);
+  void RequestLeadershipTransfer(const coord::Space& space, ReplicaId node);
 
  private:
   struct Round {
@@ -36,7 +36,7 @@ class StatusCollector final : private ChannelListener {
     env::TimerId timer = 0;
   };
   void OnFrame(ReplicaId node, Bytes body) override;
-  void OnTold(ReplicaId node, std::uint64_t round, std::vector<ReplicaReport> reports);
+  void OnReports(ReplicaId node, std::uint64_t round, std::vector<ReplicaReport> reports);
   void HandOver(GroupId group, ReplicaId node);
   void Finish(std::uint64_t round);
 

@@ -19,10 +19,10 @@ std::string NamesOf(const std::vector<ReplicaId>& replicas, const Nodes& nodes) 
   return names;
 }
 
-std::uint64_t SilentMs(const NodeFacts& node, const std::map<ReplicaId, std::uint64_t>& heard_ns,
+std::uint64_t SilentMs(const NodeFacts& node, const std::map<ReplicaId, std::uint64_t>& last_contact_ns,
                        std::uint64_t now_ns) {
-  const auto heard = heard_ns.find(node.id);
-  return node.heard || heard == heard_ns.end() ? 0 : (now_ns - heard->second) / kNsAMillisecond;
+  const auto last_contact = last_contact_ns.find(node.id);
+  return node.reachable || last_contact == last_contact_ns.end() ? 0 : (now_ns - last_contact->second) / kNsAMillisecond;
 }
 
 }  // namespace
@@ -36,7 +36,7 @@ Nodes ReplicaRepairer::Members() const {
     if (zone != policy.zones.end()) node.zone = zone->zone;
     node.draining = std::ranges::count(policy.draining, member.id) != 0;
     node.quarantined = context_.quarantined_nodes.contains(member.id);
-    node.dead = policy.replace_after_ms != 0 && SilentMs(node, heard_ns_, context_.now_ns()) >= policy.replace_after_ms;
+    node.dead = policy.replace_after_ms != 0 && SilentMs(node, last_contact_ns_, context_.now_ns()) >= policy.replace_after_ms;
   }
   return nodes;
 }
@@ -60,14 +60,14 @@ bool ReplicaRepairer::GetsOn(const coord::Space& space, const Nodes& nodes) cons
   const auto arrives = [&](ReplicaId replica) {
     return context_.Hears(replica) || std::ranges::binary_search(space.voters, replica);
   };
-  return MajorityIsHeard(space.voters, nodes) && std::ranges::all_of(space.wanted, arrives);
+  return IsMajorityReachable(space.voters, nodes) && std::ranges::all_of(space.wanted, arrives);
 }
 
 void ReplicaRepairer::Tick() {
-  if (context_.table().all().empty()) return heard_ns_.clear();
+  if (context_.table().all().empty()) return last_contact_ns_.clear();
   Nodes members = Members();
   for (const NodeFacts& node : members) {
-    if (node.heard || !heard_ns_.contains(node.id)) heard_ns_[node.id] = context_.now_ns();
+    if (node.reachable || !last_contact_ns_.contains(node.id)) last_contact_ns_[node.id] = context_.now_ns();
   }
   host::GroupHost& first = context_.first_group;
   if (awaited_ != 0 || first.backend().cluster().leader != context_.self || !first.catch_up_state().now()) return;
@@ -85,14 +85,14 @@ void ReplicaRepairer::Pass() {
     if (row.phase == coord::Space::Phase::kRestoring) {
       const auto lost = [&](ReplicaId replica) {
         const NodeFacts* node = FindNode(all, replica);
-        return node == nullptr || node->dead || SilentMs(*node, heard_ns_, context_.now_ns()) >= kWiltsAfterMs;
+        return node == nullptr || node->dead || SilentMs(*node, last_contact_ns_, context_.now_ns()) >= kWiltsAfterMs;
       };
       // It has served nobody, and must not replace a space when its node is back, long after the restore has failed.
       if (std::ranges::all_of(row.wanted, lost)) context_.Erase(row, Await());
-      if (!MajorityIsHeard(row.wanted, all)) passed_changes_ = 0;  // time alone changes that
+      if (!IsMajorityReachable(row.wanted, all)) passed_changes_ = 0;  // time alone changes that
     }
     if (row.phase != coord::Space::Phase::kServing || moving >= context_.table().policy().moves_at_once) continue;
-    if (!row.moving() && !MajorityIsHeard(row.voters, all)) continue;  // it could teach nobody
+    if (!row.moving() && !IsMajorityReachable(row.voters, all)) continue;  // it could teach nobody
     coord::Space space = row;
     if (!FixPlacement(space, all)) continue;
     ++moving;

@@ -30,7 +30,7 @@ class ReplicaRepairer {
   Done Await();
 
   SpaceContext& context_;
-  std::map<ReplicaId, std::uint64_t> heard_ns_;
+  std::map<ReplicaId, std::uint64_t> last_contact_ns_;
   Nodes passed_members_;  // what the last pass has seen
   std::uint64_t passed_changes_ = 0;
   std::size_t awaited_ = 0;

@@ -33,7 +33,7 @@ std::string_view Against(const coord::Space& space, const NodeFacts& node, Repli
 // Zones are kept apart also where the space does not insist.
 const NodeFacts* BestNode(const coord::Space& space, ReplicaId instead_of, const Nodes& nodes) {
   const auto rank = [&](const NodeFacts& node) {
-    return std::tuple(!node.heard || node.quarantined, ReplicasInZone(space, node.zone, instead_of, nodes), node.replica_count,
+    return std::tuple(!node.reachable || node.quarantined, ReplicasInZone(space, node.zone, instead_of, nodes), node.replica_count,
                       Lot(space.group, node.id));
   };
   const NodeFacts* best = nullptr;
@@ -61,7 +61,7 @@ bool IsMisplaced(const coord::Space& space, ReplicaId replica, const Nodes& node
 ReplicaId LeastMissed(const coord::Space& space, const Nodes& nodes) {
   return *std::ranges::max_element(space.wanted, {}, [&](ReplicaId replica) {
     const NodeFacts* node = FindNode(nodes, replica);
-    return std::tuple(IsMisplaced(space, replica, nodes), node == nullptr || !node->heard,
+    return std::tuple(IsMisplaced(space, replica, nodes), node == nullptr || !node->reachable,
                       !std::ranges::binary_search(space.voters, replica), node == nullptr ? 0 : node->replica_count);
   });
 }
@@ -91,18 +91,18 @@ const NodeFacts* FindNode(const Nodes& nodes, ReplicaId node_or_replica) {
   return nullptr;
 }
 
-bool MajorityIsHeard(const std::vector<ReplicaId>& replicas, const Nodes& nodes) {
-  const auto heard = std::ranges::count_if(replicas, [&](ReplicaId replica) {
+bool IsMajorityReachable(const std::vector<ReplicaId>& replicas, const Nodes& nodes) {
+  const auto reachable_count = std::ranges::count_if(replicas, [&](ReplicaId replica) {
     const NodeFacts* node = FindNode(nodes, replica);
-    return node != nullptr && node->heard;
+    return node != nullptr && node->reachable;
   });
-  return 2 * heard > std::ssize(replicas);
+  return 2 * reachable_count > std::ssize(replicas);
 }
 
 Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_of, const Nodes& nodes) {
   std::string_view against = Against(space, node, instead_of, nodes);
   if (node.quarantined) against = "is quarantined";
-  if (!node.heard) against = "cannot be reached";
+  if (!node.reachable) against = "cannot be reached";
   if (coord::ReplicaOnNode(node.id, space.placed())) against = "has a copy already";
   if (against.empty()) return Status::Ok();
   return Status::FailedPrecondition("quorate: node " + node.name + " " + std::string(against));
@@ -116,7 +116,7 @@ Status CheckCapacity(const coord::Space& space, const Nodes& nodes) {
 Status PlaceFirst(coord::Space& space, const Nodes& nodes) {
   RETURN_IF_ERROR(Fill(space, nodes));
   space.first = space.voters = space.wanted;
-  if (MajorityIsHeard(space.wanted, nodes)) return Status::Ok();
+  if (IsMajorityReachable(space.wanted, nodes)) return Status::Ok();
   return Status::FailedPrecondition("quorate: too few of the nodes for space " + space.name + " can be reached");
 }
 
@@ -129,7 +129,7 @@ bool FixPlacement(coord::Space& space, Nodes& nodes) {
   const std::vector<ReplicaId> before = space.wanted;
   const auto add = [&](ReplicaId instead_of) {
     const NodeFacts* node = BestNode(space, instead_of, nodes);
-    if (node == nullptr || !node->heard || node->quarantined) return false;
+    if (node == nullptr || !node->reachable || node->quarantined) return false;
     InsertSorted(space.wanted, coord::MakeReplicaId(node->id, space.generation + 1));
     return true;
   };

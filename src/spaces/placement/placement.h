@@ -20,7 +20,7 @@ struct NodeFacts {
   ReplicaId id;
   std::string name;  // empty: it has never started
   std::string zone;
-  bool heard = true;
+  bool reachable = true;
   bool dead = false;  // not heard for FleetPolicy::replace_after_ms
   bool draining = false;
   std::uint64_t replica_count = 0;  // wanted there
@@ -30,7 +30,7 @@ struct NodeFacts {
 using Nodes = std::vector<NodeFacts>;
 
 const NodeFacts* FindNode(const Nodes& nodes, ReplicaId node_or_replica);  // null: it is no member
-bool MajorityIsHeard(const std::vector<ReplicaId>& replicas, const Nodes& nodes);
+bool IsMajorityReachable(const std::vector<ReplicaId>& replicas, const Nodes& nodes);
 
 // Whether `node` may have a copy beside the wanted ones but `instead_of`; if not, why.
 Status Fits(const coord::Space& space, const NodeFacts& node, ReplicaId instead_of, const Nodes& nodes);

@@ -49,7 +49,7 @@ TEST(Placement, ZonesComeBeforeTheNumberOfCopiesAndOnlyWhoInsistsIsRefused) {
 TEST(Placement, ADeadNodesCopyIsGivenUpOnlyForAnother) {
   Nodes nodes = InZones("abcb");
   nodes[0].dead = true;
-  nodes[0].heard = false;
+  nodes[0].reachable = false;
   coord::Space space = On("123");
   space.distinct_zones = true;
   EXPECT_FALSE(FixPlacement(space, nodes));
@@ -64,7 +64,7 @@ TEST(Placement, ADeadNodesCopyIsGivenUpOnlyForAnother) {
 TEST(Placement, RepairDoesNotMoveAReplicaToAQuarantinedNode) {
   Nodes nodes = InZones("aaaa");
   nodes[0].dead = true;
-  nodes[0].heard = false;
+  nodes[0].reachable = false;
   nodes[3].quarantined = true;
   coord::Space space = On("123");
   EXPECT_FALSE(FixPlacement(space, nodes));
@@ -75,11 +75,11 @@ TEST(Placement, RepairDoesNotMoveAReplicaToAQuarantinedNode) {
 TEST(Placement, ANodeGetsNoCopyWhileItsFormerOneLeaves) {
   Nodes nodes = InZones("aaa");
   coord::Space space = On("123");
-  nodes[1].heard = false;
+  nodes[1].reachable = false;
   space.replica_count = 2;
   ASSERT_TRUE(FixPlacement(space, nodes));
   EXPECT_EQ(NodeTags(space.leaving), "2");
-  nodes[1].heard = true;
+  nodes[1].reachable = true;
   space.replica_count = 3;
   EXPECT_FALSE(FixPlacement(space, nodes));
   space.leaving.clear();

@@ -12,7 +12,7 @@ constexpr std::uint64_t kAuditIntervalNs = 1'000'000'000;
 constexpr std::size_t kAuditPointsMax = 64;  // More than any build sends. It bounds the cost of a comparison.
 
 // The first byte of a frame. A reader ignores kinds that it does not know, and bytes behind the fields that it knows.
-enum class AuditFrame : std::uint8_t { kQuestion = 1, kAnswer = 2 };
+enum class AuditFrame : std::uint8_t { kQuestion = 1, kResponse = 2 };
 
 }  // namespace
 
@@ -28,7 +28,7 @@ struct ReplicaAuditor::Question {
   std::vector<GroupId> unlisted;
 };
 
-struct ReplicaAuditor::Answer {
+struct ReplicaAuditor::AuditResponse {
   std::string build;
   std::vector<AuditedReplica> replicas;
   std::vector<GroupId> deleted;
@@ -85,40 +85,40 @@ void ReplicaAuditor::Tick() {
   if (context_.now_ns() < next_round_ns_) return;
   next_round_ns_ = context_.now_ns() + kAuditIntervalNs;
   const LogIndex applied = context_.first_group.machine().applied();
-  if (std::exchange(system_group_asked_, applied) != applied) unsettled_.try_emplace(coord::kSystemGroup);
+  if (std::exchange(system_group_audited_, applied) != applied) unsettled_.try_emplace(coord::kSystemGroup);
   ForgetRemovedReplicas();
   if (!unsettled_.empty()) {
-    for (const ReplicaId node : peers_) Ask(node);
+    for (const ReplicaId node : peers_) SendRequest(node);
   }
   std::erase_if(unsettled_, [this](const auto& one) { return IsSettled(one.first, one.second); });
 }
 
 // A replica that has left its space answers no more, so nothing else would replace its last hashes.
 void ReplicaAuditor::ForgetRemovedReplicas() {
-  for (auto& [group, heard] : unsettled_) {
+  for (auto& [group, peer_hashes] : unsettled_) {
     const coord::Space* row = differing_.contains(group) ? context_.table().Find(group) : nullptr;
     if (row == nullptr) continue;
     const std::vector<ReplicaId> placed = row->placed();
     const auto removed = [&placed](const auto& peer) { return std::ranges::count(placed, peer.second.replica) == 0; };
-    if (std::erase_if(heard, removed) != 0) Compare(group, heard);
+    if (std::erase_if(peer_hashes, removed) != 0) Compare(group, peer_hashes);
   }
 }
 
-bool ReplicaAuditor::IsSettled(GroupId group, const std::map<ReplicaId, PeerHashes>& heard) const {
+bool ReplicaAuditor::IsSettled(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes) const {
   const LocalHashes local = HashesOf(group);
   if (local.points.empty() || local.voters.empty() || differing_.contains(group)) return false;
   return std::ranges::all_of(local.voters, [&](ReplicaId voter) {
     const ReplicaId node = context_.NodeOf(voter);
     if (!peers_.contains(node)) return true;
-    const auto peer = heard.find(node);
-    return peer != heard.end() && peer->second.points.front().index == local.points.front().index &&
+    const auto peer = peer_hashes.find(node);
+    return peer != peer_hashes.end() && peer->second.points.front().index == local.points.front().index &&
            peer->second.points.front().hash == local.points.front().hash;
   });
 }
 
-void ReplicaAuditor::Ask(ReplicaId node) {
+void ReplicaAuditor::SendRequest(ReplicaId node) {
   Question question{context_.first_group.machine().applied(), {}, {}};
-  for (const auto& [group, heard] : unsettled_) {
+  for (const auto& [group, peer_hashes] : unsettled_) {
     (context_.table().Find(group) != nullptr ? question.listed : question.unlisted).push_back(group);
   }
   context_.router.Send(node,
@@ -133,14 +133,14 @@ void ReplicaAuditor::UnsettleAll() {
 void ReplicaAuditor::OnLinkUp(ReplicaId node) {
   OnLinkDown(node);
   UnsettleAll();
-  Ask(node);
+  SendRequest(node);
 }
 
 void ReplicaAuditor::OnLinkDown(ReplicaId node) {
   peers_.erase(node);
   context_.quarantined_nodes.erase(node);
-  for (auto& [group, heard] : unsettled_) {
-    if (heard.erase(node) != 0 && differing_.contains(group)) Compare(group, heard);
+  for (auto& [group, peer_hashes] : unsettled_) {
+    if (peer_hashes.erase(node) != 0 && differing_.contains(group)) Compare(group, peer_hashes);
   }
 }
 
@@ -163,42 +163,42 @@ void ReplicaAuditor::OnFrame(ReplicaId node, Bytes body) {
   if (Question question; kind == AuditFrame::kQuestion) {
     if (!DecodeAuditFields(&in, &question.table_index, &question.listed, &question.unlisted)) return;
     if (question.listed.size() + question.unlisted.size() > 2 * coord::kSpacesMax) return;
-    const Answer answer = AnswerTo(question);
-    context_.router.Send(node, EncodeAuditFrame(AuditFrame::kAnswer, answer.build, answer.replicas, answer.deleted));
-  } else if (Answer answer; kind == AuditFrame::kAnswer) {
-    if (DecodeAuditFields(&in, &answer.build, &answer.replicas, &answer.deleted)) OnAnswer(node, std::move(answer));
+    const AuditResponse response = BuildResponse(question);
+    context_.router.Send(node, EncodeAuditFrame(AuditFrame::kResponse, response.build, response.replicas, response.deleted));
+  } else if (AuditResponse response; kind == AuditFrame::kResponse) {
+    if (DecodeAuditFields(&in, &response.build, &response.replicas, &response.deleted)) OnResponse(node, std::move(response));
   }
 }
 
-ReplicaAuditor::Answer ReplicaAuditor::AnswerTo(const Question& question) const {
+ReplicaAuditor::AuditResponse ReplicaAuditor::BuildResponse(const Question& question) const {
   const auto audited = [this](GroupId group, ReplicaId replica, bool quarantined) {
     return AuditedReplica{group, replica, quarantined ? LocalHashes().points : HashesOf(group).points};
   };
-  Answer answer{build_, {}, {}};
+  AuditResponse response{build_, {}, {}};
   for (const std::vector<GroupId>* groups : {&question.listed, &question.unlisted}) {
     for (const GroupId group : *groups) {
       if (group == coord::kSystemGroup) {
-        answer.replicas.push_back(audited(group, context_.self, context_.first_group.group().quarantined()));
+        response.replicas.push_back(audited(group, context_.self, context_.first_group.group().quarantined()));
       } else if (const Replica* local = replicas_.Find(group)) {
-        answer.replicas.push_back(audited(group, local->spec().self, local->withdrawal() == Replica::Withdrawal::kDiverged));
+        response.replicas.push_back(audited(group, local->spec().self, local->withdrawal() == Replica::Withdrawal::kDiverged));
       }
     }
   }
   // Group ids are never reused. So if a table that is at least as new as the sender's lacks a row, it was deleted.
   const bool trusted = !context_.first_group.group().quarantined() && !differing_.contains(coord::kSystemGroup);
-  if (!trusted || context_.first_group.machine().applied() < question.table_index) return answer;
+  if (!trusted || context_.first_group.machine().applied() < question.table_index) return response;
   for (const GroupId group : question.listed) {
     const coord::Space* row = context_.table().Find(group);
-    if (row == nullptr || row->phase == coord::Space::Phase::kForced) answer.deleted.push_back(group);
+    if (row == nullptr || row->phase == coord::Space::Phase::kForced) response.deleted.push_back(group);
   }
-  return answer;
+  return response;
 }
 
 // ---- comparing
 
-void ReplicaAuditor::OnAnswer(ReplicaId node, Answer answer) {
-  for (const GroupId group : answer.deleted) replicas_.Withdraw(group, Replica::Withdrawal::kDeleted);
-  for (AuditedReplica& replica : answer.replicas) {
+void ReplicaAuditor::OnResponse(ReplicaId node, AuditResponse response) {
+  for (const GroupId group : response.deleted) replicas_.Withdraw(group, Replica::Withdrawal::kDeleted);
+  for (AuditedReplica& replica : response.replicas) {
     if (replica.group == coord::kSystemGroup) {
       context_.quarantined_nodes.erase(node);
       if (replica.points.empty()) context_.quarantined_nodes.insert(node);
@@ -208,14 +208,14 @@ void ReplicaAuditor::OnAnswer(ReplicaId node, Answer answer) {
     if (replica.points.empty() || replica.points.size() > kAuditPointsMax) {
       audit->second.erase(node);
     } else {
-      audit->second[node] = {replica.replica, answer.build == build_, std::move(replica.points)};
+      audit->second[node] = {replica.replica, response.build == build_, std::move(replica.points)};
     }
     Compare(replica.group, audit->second);
   }
 }
 
-void ReplicaAuditor::Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& heard) {
-  const HashComparison comparison = CompareHashes(HashesOf(group), heard);
+void ReplicaAuditor::Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes) {
+  const HashComparison comparison = CompareHashes(HashesOf(group), peer_hashes);
   if (group == coord::kSystemGroup) system_group_agreed_ = std::max(system_group_agreed_, comparison.agreed);
   if (comparison.different.empty()) {
     differing_.erase(group);

@@ -46,7 +46,7 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
 
  private:
   struct Question;
-  struct Answer;
+  struct AuditResponse;
 
   void OnFrame(ReplicaId node, Bytes body) override;
   void OnLinkUp(ReplicaId node) override;
@@ -58,12 +58,12 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
 
   LocalHashes HashesOf(GroupId group) const;
   void ForgetRemovedReplicas();
-  bool IsSettled(GroupId group, const std::map<ReplicaId, PeerHashes>& heard) const;
+  bool IsSettled(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes) const;
   void UnsettleAll();
-  void Ask(ReplicaId node);
-  Answer AnswerTo(const Question& question) const;
-  void OnAnswer(ReplicaId node, Answer answer);
-  void Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& heard);
+  void SendRequest(ReplicaId node);
+  AuditResponse BuildResponse(const Question& question) const;
+  void OnResponse(ReplicaId node, AuditResponse response);
+  void Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes);
 
   SpaceContext& context_;
   ReplicaSet& replicas_;
@@ -73,7 +73,7 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
   std::map<GroupId, std::map<ReplicaId, PeerHashes>> unsettled_;  // The latest answer of each node.
   std::map<GroupId, HashComparison> differing_;
   LogIndex system_group_agreed_;
-  LogIndex system_group_asked_;
+  LogIndex system_group_audited_;
   std::uint64_t next_round_ns_ = 0;
 };
 

@@ -86,15 +86,15 @@ void Budget::DivideCache() {
   std::ranges::stable_sort(needs, {}, [](const Need& need) { return need.bytes / need.weight; });
   for (const Need& need : needs) {
     const std::uint64_t given = std::min(need.bytes, left / weights * need.weight);
-    need.replica->Tell([given](host::GroupHost& host) { host.machine().LimitCache(given); });
+    need.replica->RunOnHost([given](host::GroupHost& host) { host.machine().LimitCache(given); });
     left -= given;
     weights -= need.weight;
   }
 }
 
-void Budget::Tell(GroupId group, std::function<void(host::GroupHost&)> task) const {
+void Budget::RunOnHost(GroupId group, std::function<void(host::GroupHost&)> task) const {
   if (group == coord::kSystemGroup) return task(context_.first_group);
-  if (Replica* replica = replicas_.Find(group)) replica->Tell(std::move(task));
+  if (Replica* replica = replicas_.Find(group)) replica->RunOnHost(std::move(task));
 }
 
 void Budget::Flush(GroupId group, bool release) {
@@ -103,7 +103,7 @@ void Budget::Flush(GroupId group, bool release) {
   const auto flushed = [this, group, release, alive = std::weak_ptr<const bool>(alive_)] {
     if (!alive.expired()) OnFlushed(group, release);
   };
-  Tell(group, [flushed, strand = replica == nullptr ? nullptr : &replica->strand()](host::GroupHost& host) {
+  RunOnHost(group, [flushed, strand = replica == nullptr ? nullptr : &replica->strand()](host::GroupHost& host) {
     host.machine().FlushAll(
         [flushed, strand](const Status&) { strand == nullptr ? flushed() : strand->RunOnMain(flushed); });
   });
@@ -111,7 +111,7 @@ void Budget::Flush(GroupId group, bool release) {
 
 void Budget::OnFlushed(GroupId group, bool release) {
   flushing_.erase(group);
-  if (release) Tell(group, [](host::GroupHost& host) { host.group().ReleaseAll(); });
+  if (release) RunOnHost(group, [](host::GroupHost& host) { host.group().ReleaseAll(); });
 }
 
 }  // namespace quorate::fleet

@@ -36,7 +36,7 @@ class Budget final : private ReplicaSetObserver {
   void DivideCache();
   void Flush(GroupId group, bool release);
   void OnFlushed(GroupId group, bool release);
-  void Tell(GroupId group, std::function<void(host::GroupHost&)> task) const;
+  void RunOnHost(GroupId group, std::function<void(host::GroupHost&)> task) const;
 
   SpaceContext& context_;
   ReplicaSet& replicas_;

@@ -15,8 +15,8 @@ constexpr std::uint64_t kDropAgainNs = 1'000'000'000;
 
 template <class Task>
 auto ReplicaSet::WhileRunning(Task task) {
-  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](const auto&... told) {
-    if (!alive.expired()) task(told...);
+  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](const auto&... args) {
+    if (!alive.expired()) task(args...);
   };
 }
 
@@ -58,19 +58,19 @@ void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal why) {
 
 // ---- following the table
 
-void ReplicaSet::Look() {
+void ReplicaSet::SyncWithTable() {
   const Seen now{context_.table().changes(), context_.first_group.machine().feature_level(), context_.IsTableReplayed()};
-  if ((now == seen_ && !look_again_) || alive_ == nullptr) return;
+  if ((now == seen_ && !needs_sync_) || alive_ == nullptr) return;
   const Seen before = std::exchange(seen_, now);
-  look_again_ = false;
+  needs_sync_ = false;
   for (auto& [group, version] : followed_) {
     const coord::Space* space = context_.table().Find(group);
     if (space == nullptr) continue;
     if (std::exchange(version, space->version) != space->version || now.level != before.level) {
-      Find(group)->Follow(*space);
+      Find(group)->OnRowChanged(*space);
     }
   }
-  if (now.replayed || QUORATE_BUG(fleet_copy_returns_under_its_id)) Follow();
+  if (now.replayed || QUORATE_BUG(fleet_copy_returns_under_its_id)) ReconcileReplicas();
   if (now == before) return;
   for (ReplicaSetObserver* observer : observers_) observer->OnTableChanged();
 }
@@ -82,7 +82,7 @@ bool ReplicaSet::IsPlaced(const ReplicaSpec& spec) const {
          (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self && !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
 }
 
-void ReplicaSet::Follow() {
+void ReplicaSet::ReconcileReplicas() {
   std::vector<GroupId> over;
   for (const auto& [group, replica] : running_) {
     if (!IsPlaced(replica->spec())) over.push_back(group);
@@ -112,7 +112,7 @@ void ReplicaSet::Follow() {
 
 void ReplicaSet::Finished(GroupId group) {
   busy_.erase(group);
-  look_again_ = true;
+  needs_sync_ = true;
 }
 
 void ReplicaSet::Begin(const ReplicaSpec& spec) {
@@ -135,7 +135,7 @@ void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::Snapshot
 
 void ReplicaSet::Run(const ReplicaSpec& spec) {
   const auto applied = [this](Replica& replica) {
-    if (!ending_.contains(replica.spec().group)) TellApplied(replica);
+    if (!ending_.contains(replica.spec().group)) NotifyApplied(replica);
   };
   const auto stirred = [this](Replica& replica) {
     for (ReplicaSetObserver* observer : observers_) observer->OnStirred(replica);
@@ -149,11 +149,11 @@ void ReplicaSet::Run(const ReplicaSpec& spec) {
   if (!opened.ok()) return Break(spec, opened.status());
   Replica& replica = *(running_[spec.group] = *std::move(opened));
   followed_[spec.group] = 0;
-  if (const coord::Space* space = context_.table().Find(spec.group)) replica.Follow(*space);
+  if (const coord::Space* space = context_.table().Find(spec.group)) replica.OnRowChanged(*space);
   for (ReplicaSetObserver* observer : observers_) observer->OnReplicaStarted(replica);
 }
 
-void ReplicaSet::TellApplied(Replica& replica) {
+void ReplicaSet::NotifyApplied(Replica& replica) {
   for (ReplicaSetObserver* observer : observers_) observer->OnApplied(replica);
 }
 
@@ -193,7 +193,7 @@ void ReplicaSet::End(GroupId group) {
   replica.host().group().Abandon();
   const coord::Space* space = context_.table().Find(group);
   const bool forced = space != nullptr && space->phase == coord::Space::Phase::kForced;
-  if (forced || replica.host().machine().spaces().desired_config().closed) replica.KeepLast([](const Status&) {});
+  if (forced || replica.host().machine().spaces().desired_config().closed) replica.SaveFinalSnapshot([](const Status&) {});
   Linger(group);
 }
 
@@ -239,7 +239,7 @@ void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
     if (--*left == 0) done();
   };
   for (const auto& [group, replica] : running_) {
-    kept_to_stop_.push_back(replica->strand().Keep());
+    shutdown_pins_.push_back(replica->strand().Pin());
     replica->host().Stop(timeout_ns, one_less);
   }
   one_less({});
@@ -253,7 +253,7 @@ void ReplicaSet::OnFrame(ReplicaId node, Bytes body) {
 }
 
 void ReplicaSet::OnLinkUp(ReplicaId node) {
-  look_again_ = look_again_ || !broken_.empty();
+  needs_sync_ = needs_sync_ || !broken_.empty();
   for (const auto& [group, replica] : running_) replica->links().Review(node);
 }
 

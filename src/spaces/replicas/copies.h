@@ -41,7 +41,7 @@ class ReplicaSet final : private ChannelListener {
   ReplicaSet& operator=(const ReplicaSet&) = delete;
 
   Status Open();  // blocks
-  void Look();    // at the table; cheap while that is as before
+  void SyncWithTable();    // at the table; cheap while that is as before
   // As host::GroupHost's, for all.
   void Stop(std::uint64_t timeout_ns, std::function<void()> done);
 
@@ -54,7 +54,7 @@ class ReplicaSet final : private ChannelListener {
   void CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta state);  // it begins with what the store has
 
   // ---- for Lender
-  void TellApplied(Replica& replica);
+  void NotifyApplied(Replica& replica);
   void OnReport(GroupId group, const Replica::Figures& figures);
 
   // Makes the local replica, if there is one, stop serving clients. They are sent to other replicas.
@@ -76,7 +76,7 @@ class ReplicaSet final : private ChannelListener {
   void OnLinkRefused(ReplicaId node) override { OnLinkUp(node); }
   void OnSilent(ReplicaId node) override;
 
-  void Follow();
+  void ReconcileReplicas();
   bool IsPlaced(const ReplicaSpec& spec) const;
   void Begin(const ReplicaSpec& spec);
   void Run(const ReplicaSpec& spec);
@@ -105,8 +105,8 @@ class ReplicaSet final : private ChannelListener {
     friend bool operator==(const Seen&, const Seen&) = default;
   } seen_;
   std::map<GroupId, std::uint64_t> followed_;  // the version of its row that each running copy was shown
-  bool look_again_ = false;
-  std::vector<std::shared_ptr<const void>> kept_to_stop_;
+  bool needs_sync_ = false;
+  std::vector<std::shared_ptr<const void>> shutdown_pins_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

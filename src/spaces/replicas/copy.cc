@@ -94,11 +94,11 @@ void Replica::MeetMembers() {
   for (const ReplicaId member : consensus::AllReplicas(host_->group().membership())) links_.Meet(member);
 }
 
-void Replica::Follow(const coord::Space& space) {
+void Replica::OnRowChanged(const coord::Space& space) {
   strand_->Reclaim();
   quota_bytes_ = space.quota_bytes;
   host_->backend().set_quota_bytes(space.quota_bytes);
-  reconciler_->Follow(space);
+  reconciler_->OnRowChanged(space);
   for (const auto* replicas : {&space.wanted, &space.leaving}) {
     for (const ReplicaId replica : *replicas) links_.Meet(replica);
   }
@@ -157,12 +157,12 @@ void Replica::WithFreshClock(Done done) {
   ProposeAsServer(host_->backend(), coord::AdvanceTime{}, std::move(done));
 }
 
-void Replica::KeepLast(Done done) {
-  if (kept_ || keeping_) return done(kept_ ? Status() : Status::Unavailable("it is being saved"));
+void Replica::SaveFinalSnapshot(Done done) {
+  if (snapshot_saved_ || keeping_) return done(snapshot_saved_ ? Status() : Status::Unavailable("it is being saved"));
   keeping_ = true;
-  context_.options.keep_last(*this, [this, done = std::move(done)](const Status& status) {
+  context_.options.save_final_snapshot(*this, [this, done = std::move(done)](const Status& status) {
     keeping_ = false;
-    kept_ = status.ok();
+    snapshot_saved_ = status.ok();
     done(status);
   });
 }
@@ -174,12 +174,12 @@ bool Replica::IsSteady() const {
 }
 
 void Replica::Offload(env::Executor& reactor, std::function<void()> on_applied) {
-  reported_ = Look();
+  reported_ = CollectStats();
   on_applied_away_ = std::move(on_applied);
   strand_->Offload(reactor);
 }
 
-void Replica::Tell(std::function<void(host::GroupHost&)> task) {
+void Replica::RunOnHost(std::function<void(host::GroupHost&)> task) {
   strand_->RunOnStrand([this, task = std::move(task), alive = std::weak_ptr(alive_)] {
     if (!alive.expired()) task(*host_);
   });
@@ -199,7 +199,7 @@ std::uint64_t RequestsOf(host::GroupHost& host) {
   return RequestsIn(host.group().status());
 }
 
-Replica::Figures Replica::Look() const {
+Replica::Figures Replica::CollectStats() const {
   const replica::GroupStatus status = host().group().status();
   const coord::Machine& machine = host_->machine();
   return {{.group = spec_.group,
@@ -224,7 +224,7 @@ Replica::Figures Replica::Look() const {
 }
 
 Replica::Figures Replica::figures() const {
-  Figures figures = strand_->offloaded() ? reported_ : Look();
+  Figures figures = strand_->offloaded() ? reported_ : CollectStats();
   figures.load = load();
   return figures;
 }

@@ -61,11 +61,11 @@ class Replica {
   // An idle space logs its clock seldom. Before the time that is left to a lease is told, this has it logged unless
   // that was done within a second; then `done` is called from inside.
   void WithFreshClock(Done done);
-  void KeepLast(Done done);  // FleetOptions::keep_last, unless that was done
+  void SaveFinalSnapshot(Done done);  // FleetOptions::keep_last, unless that was done
   bool keeping() const { return keeping_; }
   bool stirred() const { return stirred_; }  // it was awake since the last Measure
   void NoteRead() { ++reads_; }
-  Figures Look() const;   // without its load
+  Figures CollectStats() const;   // without its load
   bool IsSteady() const;  // it needs nothing of home but log and links
 
   // ---- at home, with the copy there
@@ -76,8 +76,8 @@ class Replica {
   // ---- at home. Of one that is lent, the figures are those of its last report
   const ReplicaSpec& spec() const { return spec_; }
   edge::Strand& strand() const { return *strand_; }
-  void Follow(const coord::Space& space);                                 // recalls it
-  void Tell(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
+  void OnRowChanged(const coord::Space& space);                                 // recalls it
+  void RunOnHost(std::function<void(host::GroupHost&)> task);                  // on its strand, unless it is gone by then
   void PauseProposals(bool paused) { proposals_paused_.store(paused, std::memory_order_relaxed); }  // its proposals wait
   void OnReport(const Figures& figures) { reported_ = figures; }
   Figures figures() const;
@@ -114,7 +114,7 @@ class Replica {
   bool stirred_ = true;
   std::atomic<bool> proposals_paused_ = false;
   bool keeping_ = false;
-  bool kept_ = false;
+  bool snapshot_saved_ = false;
   Withdrawal withdrawal_ = Withdrawal::kNone;
   Figures reported_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

@@ -67,11 +67,11 @@ void ReplicaLinks::Deliver(ReplicaFrame frame) {
   if (frame.to != self_) return;
   const LinkId link = router_.LinkOf(frame.from);
   strand_.RunOnStrand([this, link, frame = std::move(frame), alive = std::weak_ptr(alive_)]() mutable {
-    if (!alive.expired() && router_.LinkOf(frame.from) == link) Take(std::move(frame));
+    if (!alive.expired() && router_.LinkOf(frame.from) == link) DeliverOnStrand(std::move(frame));
   });
 }
 
-void ReplicaLinks::Take(ReplicaFrame frame) {
+void ReplicaLinks::DeliverOnStrand(ReplicaFrame frame) {
   Meet(frame.from);  // it may be newer than all that this copy has heard of
   const Known* from = On(frame.from);
   if (from != nullptr && from->replica == frame.from && from->link) {

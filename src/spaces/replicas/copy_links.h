@@ -48,7 +48,7 @@ class ReplicaLinks final : public env::Transport {
   };
   Known* On(ReplicaId node_or_replica);
   void Drop(Known& known);
-  void Take(ReplicaFrame frame);
+  void DeliverOnStrand(ReplicaFrame frame);
 
   Router& router_;
   edge::Strand& strand_;

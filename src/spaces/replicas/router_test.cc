@@ -25,7 +25,7 @@ class RouterTest : public ::testing::Test, public env::Transport {
     router_.Beat();
     return std::exchange(beaten_, {});
   }
-  void Hear(ReplicaId node, GroupId group) {
+  void ReceiveFrame(ReplicaId node, GroupId group) {
     router_.OnFrame(node, LinkId(node.value), replica::EncodePeerMessage(group, replica::Rouse{}));
   }
 
@@ -35,8 +35,8 @@ class RouterTest : public ::testing::Test, public env::Transport {
 };
 
 TEST_F(RouterTest, WhoTalksInTheFirstGroupGetsNoBeatForAsLong) {
-  Hear(kTalker, coord::kSystemGroup);
-  Hear(kOther, GroupId());  // vitals, which nobody answers
+  ReceiveFrame(kTalker, coord::kSystemGroup);
+  ReceiveFrame(kOther, GroupId());  // vitals, which nobody answers
   EXPECT_EQ(Beat(), std::vector{kOther});
   EXPECT_EQ(Beat(), (std::vector{kTalker, kOther}));
 }
@@ -53,7 +53,7 @@ TEST_F(RouterTest, BusyNoticesAreCountedPerLinkAndEndSilence) {
 }
 
 TEST_F(RouterTest, SilenceIsCountedAlsoForWhoTalked) {
-  Hear(kTalker, coord::kSystemGroup);
+  ReceiveFrame(kTalker, coord::kSystemGroup);
   Beat();
   Beat();
   EXPECT_TRUE(router_.Hears(kTalker));
@@ -74,10 +74,10 @@ TEST_F(RouterTest, WhatIsKnownOfPeersChangesOnlyAfterAWarning) {
   std::vector<std::pair<LinkId, bool>> warned;
   router_.BeforeChange([&] { warned.emplace_back(router_.LinkOf(kOther), router_.Hears(kOther)); });
   for (int beat = 0; beat < 5; ++beat) {
-    Hear(kTalker, coord::kSystemGroup);
+    ReceiveFrame(kTalker, coord::kSystemGroup);
     Beat();
   }
-  Hear(kOther, GroupId());
+  ReceiveFrame(kOther, GroupId());
   router_.OnLinkDown(kOther, LinkId(3));
   router_.OnLinkRefused(kOther);
   router_.OnLinkRefused(kOther);

@@ -24,7 +24,7 @@ class Share {
   Share& operator=(const Share&) = delete;
 
   bool Has(std::uint64_t amount) const { return own_ + amount <= pool_.least || pool_.used + own_ < pool_.size; }
-  void Take(std::uint64_t amount) {
+  void Acquire(std::uint64_t amount) {
     own_ += amount;
     pool_.used += amount;
   }

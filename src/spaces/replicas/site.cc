@@ -13,7 +13,7 @@ SpaceManagerOptions OptionsForSpaces(host::HostOptions of_first_group) {
   const auto at_most = [](std::uint64_t& amount, std::uint64_t most) { amount = std::min(amount, most); };
   SpaceManagerOptions options;
   options.host = std::move(of_first_group);
-  options.host.told.clear();
+  options.host.startup_members.clear();
   options.host.follows_table = false;
   options.host.feature_level_delay_ns = 0;
   replica::GroupOptions& group = options.host.group;

@@ -37,7 +37,7 @@ struct SpaceManagerOptions {
   OffloadOptions offload;
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The copy is there until `done`.
-  std::function<void(Replica& replica, Done done)> keep_last = [](Replica&, const Done& done) { done({}); };
+  std::function<void(Replica& replica, Done done)> save_final_snapshot = [](Replica&, const Done& done) { done({}); };
   // As host::Surroundings::observe.
   std::function<std::unique_ptr<replica::StateMachine>(const ReplicaSpec&, coord::Machine&)> observe;
 };

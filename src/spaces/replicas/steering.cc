@@ -45,7 +45,7 @@ Reconciler::Step Reconciler::Next() const {
   return to_report ? Step::kReport : Step::kNone;
 }
 
-void Reconciler::Follow(const coord::Space& row) {
+void Reconciler::OnRowChanged(const coord::Space& row) {
   followed_ = {row.phase == coord::Space::Phase::kServing && !row.moving(), row.generation,
                context_.first_group.machine().feature_level()};
 }
@@ -85,9 +85,9 @@ void Reconciler::Tick() {
 void Reconciler::ChangeMembers() {
   const std::vector<ReplicaId>& wanted = desired_config().wanted;
   const std::vector<ReplicaId>& voters = control_.membership().voters;
-  const auto heard = [this](ReplicaId replica) { return context_.Hears(replica); };
+  const auto reachable = [this](ReplicaId replica) { return context_.Hears(replica); };
   const bool suffice =
-      std::ranges::includes(voters, wanted) && 2 * std::ranges::count_if(wanted, heard) > std::ssize(wanted);
+      std::ranges::includes(voters, wanted) && 2 * std::ranges::count_if(wanted, reachable) > std::ssize(wanted);
   if (to_load_.generation != desired_config().generation) to_load_ = {desired_config().generation, replica_.host().machine().applied()};
   if (suffice && voters != wanted && !NewcomersHaveLoaded()) return;
   std::set<ReplicaId> ids(wanted.begin(), wanted.end());
@@ -95,7 +95,7 @@ void Reconciler::ChangeMembers() {
   std::vector<coord::MemberInfo> table;
   for (const ReplicaId id : ids) {
     replica_.links().Meet(id);
-    table.push_back({id, {}, {}, {}, !heard(id)});
+    table.push_back({id, {}, {}, {}, !reachable(id)});
   }
   reconfiguration_.Tick(table);
 }
@@ -148,7 +148,7 @@ void Reconciler::Report() {
 void Reconciler::End() {
   if (replica_.host().machine().participant().needed() && !QUORATE_BUG(across_deleted_space_leaves_early)) return;
   rest_until_ns_ = context_.now_ns() + kSaveAgainNs;
-  replica_.KeepLast(Await([this] {
+  replica_.SaveFinalSnapshot(Await([this] {
     rest_until_ns_ = 0;
     if (Next() == Step::kEnd) context_.Erase(*space(), Await());
   }));

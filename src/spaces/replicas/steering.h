@@ -24,7 +24,7 @@ class Reconciler {
   Reconciler(SpaceContext& context, Replica& replica);
   bool HasWork() const { return Next() != Step::kNone; }
   void Tick();
-  void Follow(const coord::Space& row);  // it has changed, or the fleet's feature level has
+  void OnRowChanged(const coord::Space& row);  // it has changed, or the fleet's feature level has
   bool IsSettled() const;                // whoever leads has no step to take, as of then
 
  private:

@@ -31,8 +31,8 @@ void RunErrand(TransactionContext& context, const std::shared_ptr<Errands>& all)
 
 template <class Task>
 auto TransactionContext::WhileThere(Task task) {
-  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](auto&&... told) mutable {
-    if (!alive.expired()) task(told...);
+  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](auto&&... args) mutable {
+    if (!alive.expired()) task(args...);
   };
 }
 
@@ -52,13 +52,13 @@ void TransactionContext::LetGoOfUnused() {
 }
 
 void TransactionContext::Propose(GroupId group, const coord::RequestContext& context, coord::Command command, Replied done) {
-  auto told = [done = std::move(done)](Result<coord::CommandOutcome>& outcome) {
+  auto on_outcome = [done = std::move(done)](Result<coord::CommandOutcome>& outcome) {
     if (!outcome.ok()) return done(outcome.status());
     if (!outcome->status.ok()) return done(outcome->status);
     auto* reply = std::get_if<coord::PartReply>(&outcome->body);
     done(reply == nullptr ? std::string() : std::move(reply->bytes));
   };
-  BackendOf(group).Propose(context, std::move(command), WhileThere(std::move(told)));
+  BackendOf(group).Propose(context, std::move(command), WhileThere(std::move(on_outcome)));
 }
 
 void TransactionContext::Barrier(GroupId group, std::uint64_t deadline_ns, Done done) {

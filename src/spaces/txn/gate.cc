@@ -11,7 +11,7 @@
 namespace quorate::fleet::across {
 namespace {
 
-constexpr std::uint64_t kDrainLookNs = 20 * kMs;
+constexpr std::uint64_t kDrainPollNs = 20 * kMs;
 // A program with databases need not call Finish. Its keys are then released by a resolver, within a second.
 constexpr std::uint64_t kDrainMs = 1'100;
 constexpr std::uint64_t kRestBetweenDrainsNs = 1'000 * kMs;
@@ -50,7 +50,7 @@ class ExistingLocksWaiter final : public std::enable_shared_from_this<ExistingLo
               [this, self = shared_from_this()](const Status& status) {
                 if (coord::ReasonOf(status) != coord::Reason::kHeld || context_.now_ns() >= limit_ns_)
                   return done_(status);
-                context_.After(kDrainLookNs, [self] { self->Poll(); });
+                context_.After(kDrainPollNs, [self] { self->Poll(); });
               });
   }
 
@@ -110,16 +110,16 @@ class Closing final : public std::enable_shared_from_this<Closing> {
     unsettled_.insert(open_.begin(), open_.end());
     SetGates(context_, to_close, closed_ms_, [this, self = shared_from_this(), to_open](const Status& closed) {
       if (!closed.ok()) return done_(closed);
-      SetGates(context_, to_open, 0, [this, self](const Status& opened) { opened.ok() ? Look() : done_(opened); });
+      SetGates(context_, to_open, 0, [this, self](const Status& opened) { opened.ok() ? PollLocks() : done_(opened); });
     });
   }
 
  private:
-  void Look() {
+  void PollLocks() {
     VisitIntentLocks(context_, unsettled_, context_.now_ns() + kRequestTimeoutNs, std::bind_front(&Closing::Note, this),
               [this, self = shared_from_this()](const Status& why_not) {
                 if (unsettled_.empty() || (!why_not.ok() && context_.now_ns() >= limit_ns_)) return done_(why_not);
-                context_.After(kDrainLookNs, [self] { self->Round(); });
+                context_.After(kDrainPollNs, [self] { self->Round(); });
               });
   }
 

@@ -47,13 +47,13 @@ std::uint64_t GiveUpTimeNs(const txn::Transaction& transaction, std::uint64_t no
 }
 
 // An earlier request with the same id may have committed.
-Status SpaceDoesNotAnswer(const Status& silence) {
+Status SpaceUnreachableError(const Status& silence) {
   return coord::errors::Make(
       coord::Reason::kNoLeader, StatusCode::kUnavailable,
       "quorate: a space does not answer, and this try has changed nothing: " + silence.message());
 }
 
-PendingTransactionPtr PendingTransaction::Take(TransactionContext& context, Outbox& outbox, txn::Transaction transaction, Transactions::Answered done) {
+PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Outbox& outbox, txn::Transaction transaction, Transactions::AnswerCallback done) {
   auto pending = std::make_shared<PendingTransaction>(PendingTransaction{context, outbox, std::move(done), GiveUpTimeNs(transaction, context.now_ns()),
                                              transaction.revisions, std::move(transaction.id)});
   std::vector<txn::Part>& parts = transaction.parts;
@@ -92,20 +92,20 @@ coord::RequestContext PendingTransaction::ContextFor(std::size_t place) const {
           shares[place].who};
 }
 
-void PendingTransaction::Prepare(std::size_t place, const AttemptSpec& with, std::function<void(Result<Vote>)> told) {
+void PendingTransaction::Prepare(std::size_t place, const AttemptSpec& with, std::function<void(Result<Vote>)> callback) {
   const Share& share = shares[place];
   coord::Command command{{}, coord::PreparePart{Encode(with), share.part.request, share.part.unchanged}};
   command.envelope.fences = share.fences;
   // `told` keeps this order.
   context.Propose(terms.groups[place], ContextFor(place), std::move(command),
-               [this, place, told = std::move(told)](const Result<std::string>& reply) {
+               [this, place, callback = std::move(callback)](const Result<std::string>& reply) {
                  Result<Vote> vote = MessageIn<Vote>(reply);
                  if (!vote.ok()) {
                    if (IsSilence(vote.status())) context.silent.insert(terms.groups[place]);
-                   return told(InSpace(vote.status(), shares[place].space));
+                   return callback(InSpace(vote.status(), shares[place].space));
                  }
                  if (writes && !IsCommitted(vote->state.stage)) vote->revision = 0;
-                 told(std::move(vote));
+                 callback(std::move(vote));
                });
 }
 
@@ -116,17 +116,17 @@ void PendingTransaction::Retry(const Status& why, std::function<void()> again) {
   context.After(retries++ == 0 ? 0 : kRetryPauseNs, std::move(again));
 }
 
-void PendingTransaction::Answer(const std::vector<Vote>& votes) {
-  txn::TransactionAnswer answer{id, true, votes.front().repeated && !in_doubt,
-                                std::vector<txn::PartAnswer>(shares.size())};
+void PendingTransaction::Reply(const std::vector<Vote>& votes) {
+  txn::TransactionResult answer{id, true, votes.front().repeated && !in_doubt,
+                                std::vector<txn::PartResult>(shares.size())};
   for (const Vote& vote : votes) answer.succeeded = answer.succeeded && vote.state.compares_hold;
   for (std::size_t place = 0; place < votes.size(); ++place) {
     const Vote& vote = votes[place];
-    const BranchAnswer& branch = answer.succeeded ? vote.first : vote.second;
+    const BranchResult& branch = answer.succeeded ? vote.first : vote.second;
     if (branch.code != 0)
       return Fail(InSpace({static_cast<StatusCode>(branch.code), branch.refusal}, shares[place].space));
     std::optional<std::vector<coord::ResponseOp>> responses = DecodeResponses(branch.responses, vote.revision);
-    txn::PartAnswer& part = answer.parts[shares[place].position];
+    txn::PartResult& part = answer.parts[shares[place].position];
     part = {vote.revision, vote.state.compares_hold, {}, !responses};
     if (responses) part.responses = *std::move(responses);
   }
@@ -136,15 +136,15 @@ void PendingTransaction::Answer(const std::vector<Vote>& votes) {
 }
 
 void PendingTransaction::Fail(const Status& why) {
-  Status told = why;
+  Status error = why;
   if (in_doubt) {
-    told = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
+    error = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
                                "quorate: what became of transaction " + id + " is not known yet: " + why.message());
   } else if (IsSilence(why)) {
-    told = SpaceDoesNotAnswer(why);
+    error = SpaceUnreachableError(why);
   }
   ++(in_doubt ? context.counts.unknown : context.counts.refused);
-  context.After(0, [to = std::exchange(done, nullptr), told] { to(told); });
+  context.After(0, [to = std::exchange(done, nullptr), error] { to(error); });
 }
 
 }  // namespace quorate::fleet::across

@@ -24,20 +24,20 @@ struct PendingTransaction {
   };
 
   // Null: it is refused.
-  static std::shared_ptr<PendingTransaction> Take(TransactionContext& context, Outbox& outbox, txn::Transaction transaction,
-                                     Transactions::Answered done);
+  static std::shared_ptr<PendingTransaction> Create(TransactionContext& context, Outbox& outbox, txn::Transaction transaction,
+                                     Transactions::AnswerCallback done);
 
   coord::RequestContext ContextFor(std::size_t place) const;
-  void Prepare(std::size_t place, const AttemptSpec& with, std::function<void(Result<Vote>)> told);
+  void Prepare(std::size_t place, const AttemptSpec& with, std::function<void(Result<Vote>)> callback);
   // `again` after a pause, if `why` may pass and there is time. Else that is the answer.
   void Retry(const Status& why, std::function<void()> again);
   // By the branch that the votes choose; its refusal, if it has one.
-  void Answer(const std::vector<Vote>& votes);
+  void Reply(const std::vector<Vote>& votes);
   void Fail(const Status& why);
 
   TransactionContext& context;
   Outbox& outbox;
-  Transactions::Answered done;
+  Transactions::AnswerCallback done;
   std::uint64_t deadline_ns = 0;
   bool revisions = false;
   std::string id = {};
@@ -55,7 +55,7 @@ Status CheckParts(const std::vector<txn::Part>& parts);
 // Returns when the node gives up on a transaction: early enough that the client still learns the reason.
 std::uint64_t GiveUpTimeNs(const txn::Transaction& transaction, std::uint64_t now_ns);
 // Returns the error for the client if a space is silent and nothing has been written.
-Status SpaceDoesNotAnswer(const Status& silence);
+Status SpaceUnreachableError(const Status& silence);
 
 // Runs it, by as many attempts as it takes.
 void Run(const PendingTransactionPtr& pending);

@@ -13,10 +13,10 @@ constexpr std::size_t kForgottenMax = 2'048;
 
 }  // namespace
 
-void Outbox::Send(GroupId group, Step step, bool urgent, Told told) {
+void Outbox::Send(GroupId group, Step step, bool urgent, Callback callback) {
   Batch& batch = due_[group];
   batch.steps.push_back(std::move(step));
-  batch.told.push_back(std::move(told));
+  batch.callbacks.push_back(std::move(callback));
   if (batch.steps.size() >= kStepsMax) return Flush();
   urgent ? FlushAfter(0, &posted_) : FlushAfter(kLingerNs, &timed_);
 }
@@ -53,7 +53,7 @@ void Outbox::AddForgotten(GroupId group, Batch* batch) {
   const auto may_go = [this](const AttemptId& attempt) {
     return attempt.node != context_.space_context.self || context_.undecided.empty() || attempt < *context_.undecided.begin();
   };
-  for (std::size_t taken = 0; end != attempts.end() && taken < kForgottenMax && may_go(*end); ++taken) ++end;
+  for (std::size_t count = 0; end != attempts.end() && count < kForgottenMax && may_go(*end); ++count) ++end;
   for (auto it = end; it != attempts.begin();) batch->steps.push_back({*--it, {Move::Verb::kForget}});
   attempts.erase(attempts.begin(), end);
 }
@@ -65,10 +65,10 @@ void Outbox::Propose(GroupId group, const std::shared_ptr<const Batch>& batch, s
     if (!all.ok() && !IsDeleted(all.status()) && context_.now_ns() + kResendNs < deadline_ns) {
       return context_.After(kResendNs, [this, group, batch, deadline_ns] { Propose(group, batch, deadline_ns); });
     }
-    for (std::size_t i = 0; i < batch->told.size(); ++i)
-      all.ok() ? batch->told[i]((*all)[i]) : batch->told[i](all.status());
+    for (std::size_t i = 0; i < batch->callbacks.size(); ++i)
+      all.ok() ? batch->callbacks[i]((*all)[i]) : batch->callbacks[i](all.status());
   };
-  context_.Propose(group, {deadline_ns, coord::ServerIdentity()}, {{}, coord::SettleParts{Encode(batch->steps)}}, replied);
+  context_.Propose(group, {deadline_ns, coord::ServerIdentity()}, {{}, coord::ApplyPartActions{Encode(batch->steps)}}, replied);
 }
 
 }  // namespace quorate::fleet::across

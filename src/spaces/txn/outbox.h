@@ -16,11 +16,11 @@ namespace quorate::fleet::across {
 
 class Outbox {
  public:
-  using Told = std::function<void(const Result<Settled>&)>;
+  using Callback = std::function<void(const Result<Settled>&)>;
 
   explicit Outbox(TransactionContext& context) : context_(context) {}
 
-  void Send(GroupId group, Step step, bool urgent, Told told);
+  void Send(GroupId group, Step step, bool urgent, Callback callback);
   // Goes with other steps, or at a Tick. What gets lost, a resolver makes up for.
   void Forget(GroupId group, const AttemptId& attempt) { to_forget_[group].push_back(attempt); }
   void Flush();
@@ -29,7 +29,7 @@ class Outbox {
  private:
   struct Batch {
     std::vector<Step> steps;
-    std::vector<Told> told;  // of the first ones
+    std::vector<Callback> callbacks;  // of the first ones
   };
   void FlushAfter(std::uint64_t delay_ns, bool* planned);
   void AddForgotten(GroupId group, Batch* batch);

@@ -28,7 +28,7 @@ void SendPrecheck(TransactionContext& context, const PartPrecheckPtr& part, bool
     if (!IsSilence(status))
       return after_barrier ? done(InSpace(status, part->space)) : SendPrecheck(context, part, true, done);
     if (context.now_ns() + kPrecheckRetryNs >= part->context.deadline_ns) {
-      return done(SpaceDoesNotAnswer(InSpace(status, part->space)));
+      return done(SpaceUnreachableError(InSpace(status, part->space)));
     }
     context.After(kPrecheckRetryNs, [&context, part, after_barrier, done] { SendPrecheck(context, part, after_barrier, done); });
   };

@@ -4,10 +4,10 @@ namespace quorate::fleet::across {
 
 void Proceeding::GoOn() {
   for (const txn::Attempt::Request& request : attempt_.TakeRequests()) Send(request);
-  if ((attempt_.outcome() || attempt_.over()) && !std::exchange(told_outcome_, true)) {
+  if ((attempt_.outcome() || attempt_.over()) && !std::exchange(outcome_reported_, true)) {
     OnOutcome(attempt_.outcome().value_or(Stage::kForgotten));
   }
-  if (attempt_.over() && !std::exchange(told_over_, true)) OnOver();
+  if (attempt_.over() && !std::exchange(finish_reported_, true)) OnOver();
 }
 
 void Proceeding::Send(const txn::Attempt::Request& request) {

@@ -34,7 +34,7 @@ class Proceeding : public std::enable_shared_from_this<Proceeding> {
   void Send(const txn::Attempt::Request& request);
 
   Outbox& outbox_;
-  bool told_outcome_ = false, told_over_ = false;
+  bool outcome_reported_ = false, finish_reported_ = false;
 };
 
 }  // namespace quorate::fleet::across

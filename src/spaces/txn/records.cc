@@ -12,20 +12,20 @@ struct Recorded {
   txn::LedgerIdentity identity;
   txn::Entry entry;  // kExpired: there is none
 };
-using ToldRecord = std::function<void(const Result<Recorded>&)>;
+using RecordCallback = std::function<void(const Result<Recorded>&)>;
 
 std::string IdOf(const txn::RecordName& record) {
   return record.id + "/" + std::to_string(record.attempt);
 }
 
-void ReadRecord(TransactionContext& context, const txn::RecordName& record, ToldRecord told) {
+void ReadRecord(TransactionContext& context, const txn::RecordName& record, RecordCallback callback) {
   coord::TxnQuery query;
   for (const txn::KeyRange& range : {txn::Identify(0).next().reads.front(), txn::EntriesOf(record.id)}) {
     query.txn.success.emplace_back(coord::RangeRequest{range.first, range.end});
   }
   context.ReadLatest(coord::kSystemGroup, context.AsServer(), std::move(query),
-                  [record, told = std::move(told)](const Result<coord::Answer>& answer) {
-                    if (!answer.ok()) return told(answer.status());
+                  [record, callback = std::move(callback)](const Result<coord::Answer>& answer) {
+                    if (!answer.ok()) return callback(answer.status());
                     std::vector<txn::StoredValue> found;
                     for (const coord::ResponseOp& range : std::get<coord::TxnResponse>(answer->body).responses) {
                       for (const store::KeyValue& kv : std::get<coord::RangeResponse>(range).kvs) {
@@ -37,22 +37,22 @@ void ReadRecord(TransactionContext& context, const txn::RecordName& record, Told
                     for (const txn::Entry& entry : txn::ParseEntries(found)) {
                       if (entry.attempt == record.attempt) recorded.entry = entry;
                     }
-                    told(recorded);
+                    callback(recorded);
                   });
 }
 
-void ReadOrAbortRecord(TransactionContext& context, const txn::RecordName& record, const ToldRecord& told) {
-  ReadRecord(context, record, [&context, record, told](const Result<Recorded>& now) {
+void ReadOrAbortRecord(TransactionContext& context, const txn::RecordName& record, const RecordCallback& callback) {
+  ReadRecord(context, record, [&context, record, callback](const Result<Recorded>& now) {
     if (!now.ok() || now->entry.outcome != txn::Outcome::kOpen ||
         context.limits.RemainingMs(now->entry, context.now_ns() / kMs) > 0)
-      return told(now);
+      return callback(now);
     const txn::Decide abort(now->identity, {.id = record.id,
                                             .attempt = record.attempt,
                                             .wanted = txn::Outcome::kAbort,
                                             .why = "its limit has passed",
                                             .now_ms = context.wall_ms()});
     context.Propose(coord::kSystemGroup, context.AsServer(), {{}, RequestOf(abort.next())},
-                 [&context, record, told](const Result<std::string>&) { ReadRecord(context, record, told); });
+                 [&context, record, callback](const Result<std::string>&) { ReadRecord(context, record, callback); });
   });
 }
 
@@ -73,17 +73,17 @@ void PrepareNext(const PendingTransactionPtr& pending, const std::shared_ptr<std
     const bool yes = vote->state.compares_hold && vote->first.code == 0;
     vote->second.responses = EncodeResponses({});
     votes->push_back(*std::move(vote));
-    yes && votes->size() < pending->shares.size() ? PrepareNext(pending, votes) : pending->Answer(*votes);
+    yes && votes->size() < pending->shares.size() ? PrepareNext(pending, votes) : pending->Reply(*votes);
   });
 }
 
 }  // namespace
 
-coord::TxnRequest RequestOf(const txn::StoreTransaction& asked) {
+coord::TxnRequest RequestOf(const txn::StoreTransaction& transaction) {
   using Is = txn::Guard::Is;
   using Compare = coord::Compare;
   coord::TxnRequest request;
-  for (const txn::Guard& guard : asked.guards) {
+  for (const txn::Guard& guard : transaction.guards) {
     const bool equal = guard.is == Is::kAbsent || guard.is == Is::kUnchanged;
     request.compares.push_back({equal ? Compare::Result::kEqual : Compare::Result::kGreater,
                                 guard.is == Is::kUnchanged ? Compare::Target::kMod : Compare::Target::kCreate,
@@ -92,7 +92,7 @@ coord::TxnRequest RequestOf(const txn::StoreTransaction& asked) {
                                 guard.revision,
                                 {}});
   }
-  for (const txn::Write& write : asked.writes) {
+  for (const txn::Write& write : transaction.writes) {
     if (write.value) {
       request.success.emplace_back(coord::PutRequest{write.key, Bytes(*write.value)});
     } else {

@@ -13,7 +13,7 @@
 
 namespace quorate::fleet::across {
 
-coord::TxnRequest RequestOf(const txn::StoreTransaction& asked);  // its guards and writes
+coord::TxnRequest RequestOf(const txn::StoreTransaction& transaction);  // its guards and writes
 txn::RecordName RecordOf(const AttemptSpec& terms);
 void PrepareUnder(const txn::RecordName& record, const PendingTransactionPtr& pending);
 // One that is open past its limit is aborted first. One that the ledger does not know is left to a person.

@@ -39,7 +39,7 @@ bool NeedsResolver(host::GroupHost& host, const env::Clock& clock) {
   const std::uint64_t oldest_ms = participant.outcomes().oldest_ms();
   const std::uint64_t now_ms = static_cast<std::uint64_t>(clock.WallNs()) / kMs;
   return !participant.intents().all().empty() ||
-         (oldest_ms != 0 && host.backend().Leads() && oldest_ms + txn::kOutcomeKeptMs + kForgetEveryMs < now_ms);
+         (oldest_ms != 0 && host.backend().Leads() && oldest_ms + txn::kOutcomeRetentionMs + kForgetEveryMs < now_ms);
 }
 
 Resolver::Resolver(TransactionContext& context, Outbox& outbox, ReplicaSet& replicas) : context_(context), outbox_(outbox), replicas_(replicas) {
@@ -123,9 +123,9 @@ void Resolver::ForgetOutcomes(GroupId group, std::uint64_t late_ms) {
   host::GroupHost* host = HostOf(group);
   const std::uint64_t oldest_ms = host == nullptr ? 0 : host->machine().participant().outcomes().oldest_ms();
   const std::uint64_t now_ms = context_.wall_ms();
-  if (oldest_ms == 0 || oldest_ms + txn::kOutcomeKeptMs + late_ms >= now_ms || !forgetting_.insert(group).second)
+  if (oldest_ms == 0 || oldest_ms + txn::kOutcomeRetentionMs + late_ms >= now_ms || !forgetting_.insert(group).second)
     return;
-  context_.Propose(group, context_.AsServer(), {{}, coord::ForgetOutcomes{now_ms - txn::kOutcomeKeptMs}},
+  context_.Propose(group, context_.AsServer(), {{}, coord::ForgetOutcomes{now_ms - txn::kOutcomeRetentionMs}},
                 [this, group](const Result<std::string>& reply) {
                   forgetting_.erase(group);
                   if (reply.ok()) ForgetOutcomes(group, kForgetEveryMs / 10);

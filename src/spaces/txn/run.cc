@@ -59,10 +59,10 @@ class Asking final : public Proceeding {
   void OnOutcome(Stage outcome) override {
     PendingTransaction& pending = *pending_;
     pending.context.undecided.erase(terms_.attempt);
-    if (repeats_ == votes_.size()) return pending.Answer(votes_);
+    if (repeats_ == votes_.size()) return pending.Reply(votes_);
     if (yeses_ == votes_.size() && (IsCommitted(outcome) || BranchIsRefused())) {
       awaits_revisions_ = IsCommitted(outcome) && pending.revisions && pending.writes;
-      if (!awaits_revisions_) pending.Answer(std::exchange(votes_, {}));  // finishing may take long, and needs none
+      if (!awaits_revisions_) pending.Reply(std::exchange(votes_, {}));  // finishing may take long, and needs none
       return;
     }
     // What has committed without its votes being heard is told by the next attempt, as a repeat.
@@ -79,7 +79,7 @@ class Asking final : public Proceeding {
   }
 
   void OnOver() override {
-    if (awaits_revisions_) pending_->Answer(votes_);
+    if (awaits_revisions_) pending_->Reply(votes_);
   }
 
   bool BranchIsRefused() const {
@@ -112,7 +112,7 @@ void Try(const PendingTransactionPtr& pending) {
 void TryAlone(const PendingTransactionPtr& pending) {
   pending->terms.attempt = pending->context.NewAttempt();
   pending->Prepare(0, pending->terms, [pending](const Result<Vote>& vote) {
-    if (vote.ok()) return pending->Answer({*vote});
+    if (vote.ok()) return pending->Reply({*vote});
     pending->in_doubt = pending->in_doubt || (pending->writes && coord::MayHaveHappened(vote.status()));
     if (pending->terms.made_ms == 0 || !IsSilence(vote.status())) return pending->Fail(vote.status());
     pending->Retry(vote.status(), [pending] { TryAlone(pending); });
@@ -136,7 +136,7 @@ void AfterRound(const std::shared_ptr<Reading>& reading) {
   if (!reading->why.ok()) return pending.Retry(std::exchange(reading->why, {}), [reading] { ReadRound(reading); });
   const bool alone = pending.terms.mode == CommitMode::kAlone;
   if (!reading->changed || (alone && reading->votes.front().state.sealed) || QUORATE_BUG(across_reader_sees_half))
-    return pending.Answer(reading->votes);
+    return pending.Reply(reading->votes);
   if (++reading->overtaken < kOvertakenReadsMax) return ReadRound(reading);
   pending.terms.may_wait = true;
   alone ? TryAlone(reading->pending) : Try(reading->pending);

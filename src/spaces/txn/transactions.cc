@@ -51,9 +51,9 @@ struct Transactions::Parts {
   }
 
   // Those that wait for a space without a quorum, or for held keys, must not use up the room of all.
-  across::PendingTransactionPtr Take(txn::Transaction transaction, Answered done) {
+  across::PendingTransactionPtr Admit(txn::Transaction transaction, AnswerCallback done) {
     const std::uint64_t reads_bytes = transaction.reads_bytes;
-    across::PendingTransactionPtr pending = across::PendingTransaction::Take(context, outbox, std::move(transaction), std::move(done));
+    across::PendingTransactionPtr pending = across::PendingTransaction::Create(context, outbox, std::move(transaction), std::move(done));
     if (pending == nullptr) return nullptr;
     const std::uint64_t bytes = CostOfTransaction(*pending, reads_bytes);
     const auto share = shares.try_emplace(pending->terms.groups, quota_pool).first;
@@ -62,10 +62,10 @@ struct Transactions::Parts {
       pending->Fail(coord::errors::TooManyRequests());
       return nullptr;
     }
-    share->second.Take(bytes);
-    pending->done = [this, share, bytes, tell = std::move(pending->done)](Result<txn::TransactionAnswer> answer) {
+    share->second.Acquire(bytes);
+    pending->done = [this, share, bytes, callback = std::move(pending->done)](Result<txn::TransactionResult> answer) {
       Give(share, bytes);
-      tell(std::move(answer));
+      callback(std::move(answer));
     };
     return pending;
   }
@@ -92,13 +92,13 @@ void Transactions::Precheck(const txn::Transaction& transaction, std::function<v
   across::PrecheckParts(parts_->context, transaction, std::move(done));
 }
 
-void Transactions::Run(txn::Transaction transaction, Answered done) {
-  if (const auto pending = parts_->Take(std::move(transaction), std::move(done))) across::Run(pending);
+void Transactions::Run(txn::Transaction transaction, AnswerCallback done) {
+  if (const auto pending = parts_->Admit(std::move(transaction), std::move(done))) across::Run(pending);
 }
 
-void Transactions::Prepare(const txn::RecordName& record, txn::Transaction transaction, Answered done) {
+void Transactions::Prepare(const txn::RecordName& record, txn::Transaction transaction, AnswerCallback done) {
   transaction.id = record.id;
-  if (const auto pending = parts_->Take(std::move(transaction), std::move(done))) across::PrepareUnder(record, pending);
+  if (const auto pending = parts_->Admit(std::move(transaction), std::move(done))) across::PrepareUnder(record, pending);
 }
 
 void Transactions::Finish(const txn::RecordName& record, std::vector<GroupId> groups,
@@ -114,7 +114,7 @@ void Transactions::List(std::optional<GroupId> only, std::function<void(txn::Pre
       groups.push_back(group);
   }
   const auto all = std::make_shared<txn::PreparedParts>();
-  const auto ask = [&context, groups, all](std::size_t i, const Done& next) {
+  const auto query_space = [&context, groups, all](std::size_t i, const Done& next) {
     context.ReadLocally(groups[i], context.AsServer(), coord::PartQuery{across::Encode(across::Question())},
                      [&context, group = groups[i], all, next](const Result<coord::Answer>& answer) {
                        const auto locked = across::MessageIn<std::vector<across::PreparedPartInfo>>(across::BytesOf(answer));
@@ -126,7 +126,7 @@ void Transactions::List(std::optional<GroupId> only, std::function<void(txn::Pre
                        next({});
                      });
   };
-  context.ForEach(groups.size(), ask, [all, done = std::move(done)](const Status&) {
+  context.ForEach(groups.size(), query_space, [all, done = std::move(done)](const Status&) {
     std::ranges::stable_sort(all->parts, {}, &txn::PreparedPart::since_ms);
     done(std::move(*all));
   });

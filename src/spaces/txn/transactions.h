@@ -42,7 +42,7 @@ struct GateLimits {
 
 class Transactions {
  public:
-  using Answered = std::function<void(Result<txn::TransactionAnswer>)>;
+  using AnswerCallback = std::function<void(Result<txn::TransactionResult>)>;
 
   Transactions(SpaceManager& manager, coord::Spaces& spaces);
   ~Transactions();
@@ -56,12 +56,12 @@ class Transactions {
   // After an error of which coord::MayHaveHappened, the same id tells; after any other this call has changed nothing.
   // ALREADY_EXISTS: the id was used for something else. The number of operations and bytes is the caller's to bound;
   // the node bounds all together, and those of one set of spaces take no more than they leave to the others.
-  void Run(txn::Transaction transaction, Answered done);
+  void Run(txn::Transaction transaction, AnswerCallback done);
 
   // ---- with databases. Both may be repeated, at any node.
   // Has the parts hold their keys until the record, which must be open, has an outcome. They have no `failure`. Unless
   // the answer is `succeeded`, the caller must abort the record.
-  void Prepare(const txn::RecordName& record, txn::Transaction transaction, Answered done);
+  void Prepare(const txn::RecordName& record, txn::Transaction transaction, AnswerCallback done);
   // Reads the record's outcome, and carries it out in these spaces; kOpen and kExpired: nothing was done. It needs no
   // rights: the spaces do the same by themselves a second later, and abort a record that is past its limit.
   void Finish(const txn::RecordName& record, std::vector<GroupId> groups,

@@ -55,7 +55,7 @@ Result<Connection> Connect(const DatabaseConfig& config, const DatabaseHost& hos
   return connection;
 }
 
-Result<Rows> Ask(MYSQL* connection, const std::string& text) {
+Result<Rows> RunQuery(MYSQL* connection, const std::string& text) {
   if (mysql_real_query(connection, text.data(), text.size()) != 0)
     return StatusOf(mysql_errno(connection), mysql_error(connection));
   Rows rows(mysql_store_result(connection));
@@ -65,8 +65,8 @@ Result<Rows> Ask(MYSQL* connection, const std::string& text) {
 }
 
 // Returns the last column of the first row, or an empty string if there is none or it is NULL.
-Result<std::string> AskValue(MYSQL* connection, const std::string& text) {
-  const Result<Rows> rows = Ask(connection, text);
+Result<std::string> QueryValue(MYSQL* connection, const std::string& text) {
+  const Result<Rows> rows = RunQuery(connection, text);
   if (!rows.ok()) return rows.status();
   const MYSQL_ROW row = *rows == nullptr ? nullptr : mysql_fetch_row(rows->get());
   const char* const value = row == nullptr ? nullptr : row[mysql_num_fields(rows->get()) - 1];
@@ -75,7 +75,7 @@ Result<std::string> AskValue(MYSQL* connection, const std::string& text) {
 
 // A replica may lag behind its primary, and ending a branch on a replica would break replication.
 Status RefuseReplica(MYSQL* connection) {
-  const Result<std::string> read_only = AskValue(connection, "SELECT @@read_only");
+  const Result<std::string> read_only = QueryValue(connection, "SELECT @@read_only");
   if (!read_only.ok()) return read_only.status();
   if (*read_only == "0" || *read_only == "OFF") return Status::Ok();
   return Status::Unavailable(
@@ -128,11 +128,11 @@ class MariaDbSession final : public Session {
   std::string RollBack() override {
     const DatabaseAnswer answer = branch_.RollBack()();
     // A stored procedure or a compound statement can commit the branch, and then fail or start another.
-    const Result<std::string> commits = AskValue(connection_.get(), "SHOW SESSION STATUS LIKE 'Com\\_xa\\_commit'");
+    const Result<std::string> commits = QueryValue(connection_.get(), "SHOW SESSION STATUS LIKE 'Com\\_xa\\_commit'");
     if (commits.ok() && *commits != "0") return "the statements before the one that ran XA COMMIT";
-    const bool answered = answer.word == DatabaseAnswer::Word::kYes;
-    const bool certain = rolled_back_partly_ || (answered && !answer.why.empty());
-    if (answered && !certain) return {};
+    const bool rolled_back = answer.word == DatabaseAnswer::Word::kYes;
+    const bool certain = rolled_back_partly_ || (rolled_back && !answer.why.empty());
+    if (rolled_back && !certain) return {};
     const std::string& tables = non_transactional_tables_;
     if (certain) return "changes to non-transactional tables" + (tables.empty() ? "" : "; the database has " + tables);
     if (tables.empty()) return {};
@@ -229,10 +229,10 @@ class MariaDb final : public Database {
     Result<Connection> connection = FindPrimary(config_, &primary_, timeout_seconds);
     if (!connection.ok()) return connection.status();
     // Outside strict mode the server cuts or replaces values that a column cannot store, and only warns.
-    RETURN_IF_ERROR(Ask(connection->get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
+    RETURN_IF_ERROR(RunQuery(connection->get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
     // The warning about a partial rollback names no table, and by then the server may be unreachable.
     Result<std::string> tables =
-        AskValue(connection->get(),
+        QueryValue(connection->get(),
                  "SELECT GROUP_CONCAT(table_name, ' (', engine, ')' ORDER BY table_name SEPARATOR ', ') "
                  "FROM information_schema.tables JOIN information_schema.engines USING (engine) "
                  "WHERE table_schema = DATABASE() AND transactions = 'NO'");
@@ -247,7 +247,7 @@ class MariaDb final : public Database {
       if (!connection.ok()) return connection.status();
       connection_ = *std::move(connection);
     }
-    Result<Rows> rows = Ask(connection_.get(), text);
+    Result<Rows> rows = RunQuery(connection_.get(), text);
     if (!rows.ok() && rows.status().code() == StatusCode::kUnavailable) connection_.reset();
     return rows;
   }

@@ -14,11 +14,11 @@ namespace {
 struct FreeConnection {
   void operator()(PGconn* connection) const { PQfinish(connection); }
 };
-struct FreeAnswer {
-  void operator()(PGresult* answer) const { PQclear(answer); }
+struct FreeResult {
+  void operator()(PGresult* result) const { PQclear(result); }
 };
 using Connection = std::unique_ptr<PGconn, FreeConnection>;
-using Rows = std::unique_ptr<PGresult, FreeAnswer>;
+using Rows = std::unique_ptr<PGresult, FreeResult>;
 
 std::string Trimmed(std::string text) {
   while (!text.empty() && (text.back() == '\n' || text.back() == ' ')) text.pop_back();
@@ -105,7 +105,7 @@ Result<Rows> ReceiveRows(PGconn* connection, int timeout_seconds) {
   return Status::FailedPrecondition(why);
 }
 
-Result<Rows> Ask(PGconn* connection, const Statement& statement, int timeout_seconds = kTimeoutSeconds) {
+Result<Rows> RunQuery(PGconn* connection, const Statement& statement, int timeout_seconds = kTimeoutSeconds) {
   if (!Send(connection, statement)) return Status::Unavailable(Trimmed(PQerrorMessage(connection)));
   return ReceiveRows(connection, timeout_seconds);
 }
@@ -167,12 +167,12 @@ class PostgresSession final : public Session {
     DatabaseAnswer started = Session::Start(name);
     if (started.word != DatabaseAnswer::Word::kYes) return started;
     name_outside_ = ApplicationName();
-    const Result<Rows> named = Ask(connection_.get(), {"SET LOCAL application_name = '" + std::string(kMarker) + "'"});
+    const Result<Rows> named = RunQuery(connection_.get(), {"SET LOCAL application_name = '" + std::string(kMarker) + "'"});
     return named.ok() ? started : DatabaseAnswer{DatabaseAnswer::Word::kNo, named.status().message()};
   }
 
   Result<std::uint64_t> Execute(const Statement& statement) override {
-    const Result<Rows> rows = Ask(connection_.get(), statement, timeout_seconds_);
+    const Result<Rows> rows = RunQuery(connection_.get(), statement, timeout_seconds_);
     if (!rows.ok()) return rows.status();
     const std::string_view tag = PQcmdStatus(rows->get());
     // ROLLBACK TO SAVEPOINT has the same tag as ROLLBACK AND CHAIN, and COMMIT AND CHAIN leaves a transaction open.
@@ -268,7 +268,7 @@ class Postgres final : public Database {
     return ConnectToPrimary(config_.hosts, &primary_, [this](const DatabaseHost& host) -> Result<Connection> {
       Result<Connection> connection = Connect(config_, host);
       if (!connection.ok()) return connection;
-      const Result<Rows> in_recovery = Ask(connection->get(), {"SELECT pg_is_in_recovery()"});
+      const Result<Rows> in_recovery = RunQuery(connection->get(), {"SELECT pg_is_in_recovery()"});
       if (!in_recovery.ok()) return in_recovery.status();
       RETURN_IF_ERROR(RefuseStandby(in_recovery->get()));
       return connection;
@@ -286,7 +286,7 @@ class Postgres final : public Database {
   // Sets nothing in the session: behind a pooler, applications share the server connection.
   Result<Rows> Run(const Statement& statement) {
     RETURN_IF_ERROR(EnsureConnected());
-    Result<Rows> rows = Ask(connection_.get(), statement);
+    Result<Rows> rows = RunQuery(connection_.get(), statement);
     if (!rows.ok() && rows.status().code() == StatusCode::kUnavailable) connection_.reset();
     return rows;
   }

@@ -25,35 +25,35 @@ using std::chrono::milliseconds;
 constexpr std::int64_t kPlaceSeconds = 15;
 constexpr std::uint64_t kRenewMs = 4'000;
 constexpr std::uint64_t kCheckMs = 60'000;      // between looks at what keeps a database from taking part
-constexpr std::uint64_t kLookMs = 1'000;        // between looks at what is to be told
+constexpr std::uint64_t kReportIntervalMs = 1'000;        // between looks at what is to be told
 constexpr std::size_t kForgottenTogether = 32;  // four keys each; etcd takes 128 operations in a transaction
 
-struct Answered {
+struct Completion {
   std::uint64_t ticket = 0;
-  txn::Answer answer;
+  txn::RecoveryResponse answer;
 };
 
 // What the databases' threads say, for the one that decides.
 class Inbox {
  public:
-  void Put(Answered answered) {
+  void Put(Completion completion) {
     const std::lock_guard lock(mutex_);
-    answers_.push_back(std::move(answered));
+    queue_.push_back(std::move(completion));
     any_.notify_one();
   }
-  std::optional<Answered> Take(milliseconds wait) {
+  std::optional<Completion> Pop(milliseconds wait) {
     std::unique_lock lock(mutex_);
-    any_.wait_for(lock, wait, [this] { return !answers_.empty(); });
-    if (answers_.empty()) return std::nullopt;
-    Answered answered = std::move(answers_.front());
-    answers_.pop_front();
-    return answered;
+    any_.wait_for(lock, wait, [this] { return !queue_.empty(); });
+    if (queue_.empty()) return std::nullopt;
+    Completion completion = std::move(queue_.front());
+    queue_.pop_front();
+    return completion;
   }
 
  private:
   std::mutex mutex_;
   std::condition_variable any_;
-  std::deque<Answered> answers_;
+  std::deque<Completion> queue_;
 };
 
 class Worker {
@@ -68,9 +68,9 @@ class Worker {
     }
     thread_.join();
   }
-  void Put(txn::Ask ask) {
+  void Put(txn::RecoveryRequest request) {
     const std::lock_guard lock(mutex_);
-    asks_.push_back(std::move(ask));
+    requests_.push_back(std::move(request));
     any_.notify_one();
   }
   // Why the database cannot take part; empty: it can.
@@ -82,19 +82,19 @@ class Worker {
  private:
   void Work() {
     for (;;) {
-      txn::Ask ask;
+      txn::RecoveryRequest request;
       {
         std::unique_lock lock(mutex_);
-        any_.wait(lock, [this] { return stopped_ || !asks_.empty(); });
+        any_.wait(lock, [this] { return stopped_ || !requests_.empty(); });
         if (stopped_) return;
-        ask = std::move(asks_.front());
-        asks_.pop_front();
+        request = std::move(requests_.front());
+        requests_.pop_front();
       }
-      inbox_.Put({ask.ticket, Do(ask.what)});
+      inbox_.Put({request.ticket, Do(request.what)});
     }
   }
-  txn::Answer Do(const txn::Question& what) {
-    if (const auto* end = std::get_if<txn::AskEnd>(&what)) {
+  txn::RecoveryResponse Do(const txn::Question& what) {
+    if (const auto* end = std::get_if<txn::EndBranchRequest>(&what)) {
       const Status ended = database_->End(end->branch, end->commit);
       if (!ended.ok()) return ended;
       LogInfo(name_ + ": " + (end->commit ? "committed " : "rolled back ") + end->branch.name->transaction +
@@ -122,7 +122,7 @@ class Worker {
   std::uint64_t next_check_ms_ = 0;
   std::mutex mutex_;
   std::condition_variable any_;
-  std::deque<txn::Ask> asks_;
+  std::deque<txn::RecoveryRequest> requests_;
   std::string obstacle_;
   bool stopped_ = false;
   std::thread thread_;  // last: it uses the rest
@@ -147,16 +147,16 @@ class Place {
       if (!renewed.ok() || renewed->ttl() <= 0) lease_ = 0;
       if (lease_ != 0 && held_) return true;
     }
-    held_ = Take();
+    held_ = TryAcquire();
     return held_;
   }
   // Where nothing changes nothing is written.
-  void Tell(const txn::Report& report) {
+  void PublishReport(const txn::Report& report) {
     std::string text = EncodeReport(report);
     if (!held_ || text == report_) return;
     report_ = std::move(text);
-    const auto told = store_.Txn(PutIfOurs());
-    if (!told.ok() || !told->succeeded()) held_ = false;
+    const auto response = store_.Txn(PutIfOurs());
+    if (!response.ok() || !response->succeeded()) held_ = false;
   }
 
  private:
@@ -175,38 +175,38 @@ class Place {
     Put(request.add_success());
     return request;
   }
-  bool Take() {
+  bool TryAcquire() {
     if (lease_ == 0) {
       etcdserverpb::LeaseGrantRequest grant;
       grant.set_ttl(kPlaceSeconds);
       const auto granted = store_.LeaseGrant(grant);
       if (!granted.ok()) {
-        Say("the store does not answer: " + granted.status().message());
+        LogIfChanged("the store does not answer: " + granted.status().message());
         return false;
       }
       lease_ = granted->id();
     }
-    etcdserverpb::TxnRequest take;
-    etcdserverpb::Compare& absent = *take.add_compare();
+    etcdserverpb::TxnRequest request;
+    etcdserverpb::Compare& absent = *request.add_compare();
     absent.set_key(std::string(txn::kReportKey));
     absent.set_target(etcdserverpb::Compare::VERSION);
-    Put(take.add_success());
+    Put(request.add_success());
     // After a lost answer it may be ours already, and nobody else gets it while we renew its lease.
-    *take.add_failure()->mutable_request_txn() = PutIfOurs();
-    const auto taken = store_.Txn(take);
-    if (!taken.ok()) {
-      Say("the store refuses: " + taken.status().message());
+    *request.add_failure()->mutable_request_txn() = PutIfOurs();
+    const auto response = store_.Txn(request);
+    if (!response.ok()) {
+      LogIfChanged("the store refuses: " + response.status().message());
       return false;
     }
     const bool ours =
-        taken->succeeded() || (taken->responses_size() == 1 && taken->responses(0).response_txn().succeeded());
-    Say(ours ? "looking after transactions" : "another one looks after transactions");
+        response->succeeded() || (response->responses_size() == 1 && response->responses(0).response_txn().succeeded());
+    LogIfChanged(ours ? "looking after transactions" : "another one looks after transactions");
     return ours;
   }
-  void Say(std::string what) {
-    if (what == said_) return;
+  void LogIfChanged(std::string what) {
+    if (what == last_message_) return;
     LogInfo(what);
-    said_ = std::move(what);
+    last_message_ = std::move(what);
   }
 
   client::EtcdClient& store_;
@@ -214,18 +214,18 @@ class Place {
   std::int64_t lease_ = 0;
   std::uint64_t renewed_ms_ = 0;
   bool held_ = false;
-  std::string said_;
+  std::string last_message_;
 };
 
-txn::Answer AskLedger(client::LedgerClient& ledger, const txn::Question& what, std::size_t page) {
-  const auto answer = [](Result<std::vector<txn::Entry>> entries) {
-    return entries.ok() ? txn::Answer(*std::move(entries)) : txn::Answer(entries.status());
+txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::Question& what, std::size_t page) {
+  const auto to_answer = [](Result<std::vector<txn::Entry>> entries) {
+    return entries.ok() ? txn::RecoveryResponse(*std::move(entries)) : txn::RecoveryResponse(entries.status());
   };
-  if (std::holds_alternative<txn::AskOpen>(what)) return answer(ledger.ReadUnfinished(static_cast<std::int64_t>(page)));
-  if (const auto* oldest = std::get_if<txn::AskOldest>(&what))
-    return answer(ledger.Read(txn::AllEntries(oldest->after), static_cast<std::int64_t>(page)));
-  if (const auto* known = std::get_if<txn::AskEntries>(&what)) return answer(ledger.ReadAttempts(known->ids));
-  if (const auto* expire = std::get_if<txn::AskExpire>(&what)) {
+  if (std::holds_alternative<txn::ListOpenRequest>(what)) return to_answer(ledger.ReadUnfinished(static_cast<std::int64_t>(page)));
+  if (const auto* oldest = std::get_if<txn::ListOldestRequest>(&what))
+    return to_answer(ledger.Read(txn::AllEntries(oldest->after), static_cast<std::int64_t>(page)));
+  if (const auto* known = std::get_if<txn::ReadEntriesRequest>(&what)) return to_answer(ledger.ReadAttempts(known->ids));
+  if (const auto* expire = std::get_if<txn::ExpireEntryRequest>(&what)) {
     const auto decided = ledger.Decide({.id = expire->id,
                                         .attempt = expire->attempt,
                                         .wanted = txn::Outcome::kAbort,
@@ -236,10 +236,10 @@ txn::Answer AskLedger(client::LedgerClient& ledger, const txn::Question& what, s
     return decided->outcome;
   }
   std::vector<txn::StoreTransaction> writes;
-  if (const auto* note = std::get_if<txn::AskNoteEnded>(&what))
+  if (const auto* note = std::get_if<txn::RecordEndedRequest>(&what))
     writes.push_back(txn::NoteEnded(note->entry, dtx::WallMs()));
-  if (const auto* close = std::get_if<txn::AskClose>(&what)) writes.push_back(txn::Close(close->entry));
-  if (const auto* forget = std::get_if<txn::AskForget>(&what)) {
+  if (const auto* close = std::get_if<txn::CloseEntryRequest>(&what)) writes.push_back(txn::Close(close->entry));
+  if (const auto* forget = std::get_if<txn::ForgetEntriesRequest>(&what)) {
     // Where one of them has changed, the others are read again later.
     for (std::size_t i = 0; i < forget->entries.size(); ++i) {
       txn::StoreTransaction& all = i % kForgottenTogether == 0 ? writes.emplace_back() : writes.back();
@@ -257,7 +257,7 @@ txn::Answer AskLedger(client::LedgerClient& ledger, const txn::Question& what, s
 // Says what a person has to see: once, and every minute what a database does not do.
 class Reporter {
  public:
-  void Say(const std::map<std::string, txn::DatabaseReport>& reports) {
+  void LogProblems(const std::map<std::string, txn::DatabaseReport>& reports) {
     std::set<std::string> now;
     for (const auto& [name, report] : reports) {
       if (!report.problem.empty()) now.insert(name + ": " + report.problem);
@@ -265,7 +265,7 @@ class Reporter {
     }
     if (dtx::MonotonicMs() >= repeated_ms_ + kCheckMs) {
       repeated_ms_ = dtx::MonotonicMs();
-      for (const std::string& line : now) said_.erase(line);
+      for (const std::string& line : now) logged_.erase(line);
     }
     for (const auto& [name, report] : reports) {
       for (const txn::Prepared& stray : report.strays) {
@@ -285,13 +285,13 @@ class Reporter {
       }
     }
     for (const std::string& line : now) {
-      if (!said_.contains(line)) LogWarn(line);
+      if (!logged_.contains(line)) LogWarn(line);
     }
-    said_ = std::move(now);
+    logged_ = std::move(now);
   }
 
  private:
-  std::set<std::string> said_;
+  std::set<std::string> logged_;
   std::uint64_t repeated_ms_ = 0;
 };
 
@@ -316,7 +316,7 @@ void Recover(client::EtcdClient& store, const std::string& name, const std::vect
   client::LedgerClient ledger(store);
   std::optional<txn::Recovery> recovery;
   std::uint64_t identified_ms = 0;
-  std::uint64_t looked_ms = 0;
+  std::uint64_t last_report_ms = 0;
   while (!stop) {
     if (!place.AcquireOrRenew()) {
       std::this_thread::sleep_for(milliseconds(500));
@@ -334,26 +334,26 @@ void Recover(client::EtcdClient& store, const std::string& name, const std::vect
       recovery->SetRestored(identity->restored);
       identified_ms = dtx::MonotonicMs();
     }
-    for (txn::Ask& ask : recovery->Next(dtx::MonotonicMs())) {
-      const auto* list = std::get_if<txn::AskPrepared>(&ask.what);
-      const auto* end = std::get_if<txn::AskEnd>(&ask.what);
+    for (txn::RecoveryRequest& request : recovery->Next(dtx::MonotonicMs())) {
+      const auto* list = std::get_if<txn::ListPreparedRequest>(&request.what);
+      const auto* end = std::get_if<txn::EndBranchRequest>(&request.what);
       if (list == nullptr && end == nullptr) {
-        inbox.Put({ask.ticket, AskLedger(ledger, ask.what, options.page)});
+        inbox.Put({request.ticket, ExecuteOnLedger(ledger, request.what, options.page)});
       } else {
-        workers.at(list != nullptr ? list->database : end->database)->Put(std::move(ask));
+        workers.at(list != nullptr ? list->database : end->database)->Put(std::move(request));
       }
     }
-    if (std::optional<Answered> answered = inbox.Take(milliseconds(200))) {
-      recovery->On(answered->ticket, answered->answer, dtx::MonotonicMs(), dtx::WallMs());
+    if (std::optional<Completion> completion = inbox.Pop(milliseconds(200))) {
+      recovery->On(completion->ticket, completion->answer, dtx::MonotonicMs(), dtx::WallMs());
     }
-    if (dtx::MonotonicMs() < looked_ms + kLookMs) continue;
-    looked_ms = dtx::MonotonicMs();
-    reporter.Say(recovery->reports());
+    if (dtx::MonotonicMs() < last_report_ms + kReportIntervalMs) continue;
+    last_report_ms = dtx::MonotonicMs();
+    reporter.LogProblems(recovery->reports());
     txn::Report report = txn::MakeReport(name, recovery->reports());
     for (txn::DatabaseLine& line : report.databases) {
       if (line.problem.empty()) line.problem = workers.at(line.name)->obstacle();
     }
-    place.Tell(report);
+    place.PublishReport(report);
   }
 }
 

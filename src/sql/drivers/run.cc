@@ -35,10 +35,10 @@ struct Part {
     session.reset();
   }
 
-  txn::Said Heard(const DatabaseAnswer& answer) {
+  txn::StepResult RecordAnswer(const DatabaseAnswer& answer) {
     if (why.empty()) why = answer.why;
-    constexpr txn::Said kSaid[] = {txn::Said::kYes, txn::Said::kNo, txn::Said::kOnlyRead, txn::Said::kUnknown};
-    return kSaid[static_cast<std::size_t>(answer.word)];
+    constexpr txn::StepResult kResultByCode[] = {txn::StepResult::kYes, txn::StepResult::kNo, txn::StepResult::kOnlyRead, txn::StepResult::kUnknown};
+    return kResultByCode[static_cast<std::size_t>(answer.word)];
   }
 };
 
@@ -98,7 +98,7 @@ class Runner {
     if (!steps_.spaces.empty()) participants.emplace_back(kSpaces);
     txn::TwoPhase core(participants);
     for (std::vector<txn::StepRequest> orders = core.Next(); !orders.empty(); orders = core.Next()) {
-      std::vector<std::future<txn::Said>> of_databases;
+      std::vector<std::future<txn::StepResult>> of_databases;
       for (const txn::StepRequest& order : orders) {
         if (!order.database.empty())
           of_databases.push_back(std::async(std::launch::async, [this, order] { return Do(order); }));
@@ -108,42 +108,42 @@ class Runner {
         if (!order.database.empty()) {
           core.On(order, of_databases[next++].get());
         } else {
-          AskLedger(order, &core);
+          ExecuteOnLedger(order, &core);
         }
       }
       if (dtx::MonotonicMs() > began_ms_ + 2 * options_.limit_ms) core.GiveUp();
     }
-    return Tell(core.outcome());
+    return PrintOutcome(core.outcome());
   }
 
  private:
-  txn::Said Do(const txn::StepRequest& order) {
+  txn::StepResult Do(const txn::StepRequest& order) {
     if (order.database == kSpaces) return DoInSpaces(order.step);
     Part& part = parts_.at(order.database);
     switch (order.step) {
       case txn::Step::kWork:
-        return part.Heard(Work(&part));
+        return part.RecordAnswer(Work(&part));
       case txn::Step::kPrepare:
-        return part.Heard(part.session->branch().Prepare()());
+        return part.RecordAnswer(part.session->branch().Prepare()());
       case txn::Step::kCommit:
-        return part.Heard(part.session->branch().Commit()());
+        return part.RecordAnswer(part.session->branch().Commit()());
       default:
         part.RollBack();
-        return txn::Said::kYes;
+        return txn::StepResult::kYes;
     }
   }
 
   // Keys are held after all rows are: who holds keys waits for no database, so the two cannot block each other.
-  txn::Said DoInSpaces(txn::Step step) {
+  txn::StepResult DoInSpaces(txn::Step step) {
     if (step != txn::Step::kPrepare) {
-      if (spaces_asked_) spaces_.Finish(id_, attempt_);
-      return txn::Said::kYes;
+      if (spaces_prepare_sent_) spaces_.Finish(id_, attempt_);
+      return txn::StepResult::kYes;
     }
-    spaces_asked_ = true;
+    spaces_prepare_sent_ = true;
     const Result<v1::RunResponse> vote = spaces_.Prepare(id_, attempt_);
-    if (vote.ok() && vote->succeeded()) return txn::Said::kYes;
+    if (vote.ok() && vote->succeeded()) return txn::StepResult::kYes;
     spaces_why_ = vote.ok() ? "a compare does not hold" : vote.status().message();
-    return txn::Said::kUnknown;  // some may hold their keys, until the ledger's word
+    return txn::StepResult::kUnknown;  // some may hold their keys, until the ledger's word
   }
 
   DatabaseAnswer Work(Part* part) {
@@ -183,7 +183,7 @@ class Runner {
     return Status(StatusCode::kAlreadyExists, "transaction " + id_ + " committed something else: use another id");
   }
 
-  void AskLedger(const txn::StepRequest& order, txn::TwoPhase* core) {
+  void ExecuteOnLedger(const txn::StepRequest& order, txn::TwoPhase* core) {
     if (order.step == txn::Step::kBegin) {
       const Result<txn::Entry> begun = Begin();
       refused_ = !begun.ok() && !options_.id.empty();
@@ -191,12 +191,12 @@ class Runner {
       if (begun.ok() && begun->outcome != txn::Outcome::kOpen) why_ = "it was decided before";
       if (!why_.empty()) {
         if (begun.ok()) before_ = begun->outcome;
-        return core->On(order, txn::Said::kNo);
+        return core->On(order, txn::StepResult::kNo);
       }
       attempt_ = begun->attempt;
       const std::string service = ledger_.Identify().value().service;
       for (auto& [name, part] : parts_) part.name = {service, id_, begun->attempt, name};
-      return core->On(order, txn::Said::kYes);
+      return core->On(order, txn::StepResult::kYes);
     }
     const bool commit = order.step == txn::Step::kDecide;
     txn::DecideArguments arguments{.id = id_,
@@ -216,7 +216,7 @@ class Runner {
     why_ = decided.status().message();
     const bool lost =
         decided.status().code() == StatusCode::kUnavailable || decided.status().code() == StatusCode::kDeadlineExceeded;
-    core->On(order, lost ? txn::Said::kUnknown : txn::Said::kNo);
+    core->On(order, lost ? txn::StepResult::kUnknown : txn::StepResult::kNo);
   }
 
   // Returns whether there are any. A database is only rolled back if the transaction cannot commit.
@@ -230,7 +230,7 @@ class Runner {
     return any;
   }
 
-  int Tell(txn::Outcome outcome) const {
+  int PrintOutcome(txn::Outcome outcome) const {
     if (before_ != txn::Outcome::kOpen) outcome = before_;
     for (const auto& [name, part] : parts_) {
       if (!part.why.empty()) std::fprintf(stderr, "%s: %s\n", name.c_str(), part.why.c_str());
@@ -255,7 +255,7 @@ class Runner {
   client::EtcdClient store_;
   client::LedgerClient ledger_{store_};
   client::SpaceSteps spaces_;
-  bool spaces_asked_ = false;
+  bool spaces_prepare_sent_ = false;
   std::string spaces_why_;
   const Steps& steps_;
   const RunOptions options_;
@@ -269,7 +269,7 @@ class Runner {
   txn::Outcome before_ = txn::Outcome::kOpen;
 };
 
-void Show(const Steps& steps) {
+void PrintSteps(const Steps& steps) {
   std::printf("%d compares, %d operations on keys\n", steps.keys.compare_size(), steps.keys.success_size());
   for (const Steps::OfSpace& one : steps.spaces) std::puts(dtx::Summary(one).c_str());
   for (const Steps::OfDatabase& one : steps.databases) {
@@ -292,7 +292,7 @@ int RunSteps(const client::StoreAccess& store, const std::vector<DatabaseConfig>
     return 2;
   }
   if (options.dry_run) {
-    Show(steps);
+    PrintSteps(steps);
     return 0;
   }
   return Runner(store, databases, steps, options).Run();

@@ -64,12 +64,12 @@ class DriversProcess::Output {
                                                             const boost::system::error_code& error, std::size_t size) {
       if (alive.expired()) return;
       text_.append(buffer_.data(), size);
-      Take(error || text_.size() > kLineMax);
+      LogLines(error || text_.size() > kLineMax);
       if (error) return process_.OnOutputEnd();
       Read();
     });
   }
-  void Take(bool all) {
+  void LogLines(bool all) {
     std::string_view left = text_;
     for (std::size_t end = left.find('\n'); end != std::string_view::npos; end = left.find('\n')) {
       LogChildsLine(left.substr(0, end));

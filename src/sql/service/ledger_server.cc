@@ -23,7 +23,7 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kLookNs = 5'000'000'000;  // at the report
+constexpr std::uint64_t kReportPollIntervalNs = 5'000'000'000;  // at the report
 constexpr std::uint64_t kLastWordsNs = 500'000'000;
 constexpr std::string_view kService = "quorate.v1.Transactions";
 
@@ -91,9 +91,9 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
     reading = std::make_unique<frontend::etcd::LocalCall>(
         executor, open, caller, "/etcdserverpb.KV/Range",
         frontend::etcd::LocalCall::Events{[done = std::move(done)](const std::string& message) {
-                                            etcdserverpb::RangeResponse answer;
-                                            if (!answer.ParseFromString(message)) return;
-                                            done(answer.kvs().empty() ? std::string() : answer.kvs(0).value());
+                                            etcdserverpb::RangeResponse response;
+                                            if (!response.ParseFromString(message)) return;
+                                            done(response.kvs().empty() ? std::string() : response.kvs(0).value());
                                           },
                                           [](const Status&) {}});
     reading->Ask(request);
@@ -105,11 +105,11 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
   LogInfo("transactions on " + options.listen.ToString());
   DriversProcess drivers(executor, options.recover);
   report.ExpectRecovery([&drivers] { return drivers.problem(); });
-  std::function<void()> look = [&] {
-    report.Look();
-    executor.After(kLookNs, look);
+  std::function<void()> poll_report = [&] {
+    report.Refresh();
+    executor.After(kReportPollIntervalNs, poll_report);
   };
-  look();
+  poll_report();
   boost::asio::signal_set signals(executor.context(), SIGTERM, SIGINT);
   signals.async_wait([&](const boost::system::error_code& error, int) {
     if (error) return;

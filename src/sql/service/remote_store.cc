@@ -29,10 +29,10 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
   }
   // True: give it up.
   bool FailedToConnect() { return ++failures_ >= kRounds * store_.addresses_.size(); }
-  void Answer(const Status& status) {
+  void Finish(const Status& status) {
     net::ServerCall* const call = std::exchange(call_, nullptr);
     if (call == nullptr) return;
-    if (status.ok()) call->Send(std::move(answer_));
+    if (status.ok()) call->Send(std::move(response_));
     call->Finish(status);
   }
   void Attach(net::ServerCall* call) { call_ = call; }
@@ -42,13 +42,13 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
   }
   bool abandoned() const { return call_ == nullptr; }
 
-  void OnMessage(std::string_view message) override { answer_ = message; }
+  void OnMessage(std::string_view message) override { response_ = message; }
   void OnDone(const net::CallEnd& end) override {
     client_call_ = nullptr;
     const std::shared_ptr<Request> self = std::exchange(self_, nullptr);
     const bool again = end.status.code() == StatusCode::kUnavailable && !end.may_have_run && !abandoned();
     if (again && !FailedToConnect()) return store_.Send(self);
-    Answer(end.status);
+    Finish(end.status);
   }
 
  private:
@@ -56,7 +56,7 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
   const std::string path_;
   const std::string message_;
   net::CallMetadata metadata_;
-  std::string answer_;
+  std::string response_;
   net::ServerCall* call_ = nullptr;
   net::ClientCall* client_call_ = nullptr;
   std::size_t failures_ = 0;
@@ -124,7 +124,7 @@ void RemoteStore::OnState(net::ChannelState state, const Status& why) {
   for (std::shared_ptr<Request>& request : std::exchange(waiting_, {})) {
     if (request->abandoned()) continue;
     if (request->FailedToConnect()) {
-      request->Answer(Status::Unavailable("the store does not answer: " + why.message()));
+      request->Finish(Status::Unavailable("the store does not answer: " + why.message()));
     } else {
       left.push_back(std::move(request));
     }

@@ -27,8 +27,8 @@ class StoreMember final : public net::GrpcService {
     tokens.push_back(call.metadata("token").value_or(""));
     return std::make_unique<Call>(*this, std::string(path.substr(path.rfind('/') + 1)), call);
   }
-  std::vector<std::string> tokens, heard;
-  net::ServerCall* kept = nullptr;
+  std::vector<std::string> tokens, received;
+  net::ServerCall* pending_call = nullptr;
 
  private:
   class Call final : public net::CallHandler {
@@ -36,8 +36,8 @@ class StoreMember final : public net::GrpcService {
     Call(StoreMember& member, std::string method, net::ServerCall& call)
         : member_(member), method_(std::move(method)), call_(call) {}
     void OnMessage(std::string_view message) override {
-      member_.heard.emplace_back(message);
-      if (method_ == "Keep") member_.kept = &call_;
+      member_.received.emplace_back(message);
+      if (method_ == "Keep") member_.pending_call = &call_;
       if (method_ == "Fail") return call_.Finish({StatusCode::kAborted, std::string(message)});
       if (method_ != "Echo") return;
       call_.Send(std::string(message));
@@ -45,7 +45,7 @@ class StoreMember final : public net::GrpcService {
     }
     void OnHalfClose() override {}
     void OnDone() override {
-      if (member_.kept == &call_) member_.kept = nullptr;
+      if (member_.pending_call == &call_) member_.pending_call = nullptr;
     }
 
    private:
@@ -92,8 +92,8 @@ struct TestCall final : net::ServerCall {
 
 struct RemoteStoreTest : testing::Test {
   bool Until(const std::function<bool()>& condition) { return loop.RunUntil(condition, kMinute); }
-  std::vector<std::string> HeardBy(int member) {
-    return servers[member].Run([&] { return members[member].heard; });
+  std::vector<std::string> ReceivedBy(int member) {
+    return servers[member].Run([&] { return members[member].received; });
   }
 
   StoreMember members[2];
@@ -115,24 +115,24 @@ TEST_F(RemoteStoreTest, AnswersAndErrorsComeBackAsTheyAre) {
 
 TEST_F(RemoteStoreTest, AMemberThatIsGoneIsPassedOverUnlessItMayHaveSeenTheRequest) {
   TestCall write(store, "Keep", "write");
-  ASSERT_TRUE(Until([&] { return !HeardBy(0).empty(); }));
+  ASSERT_TRUE(Until([&] { return !ReceivedBy(0).empty(); }));
   servers[0].Run([&] { servers[0].listener().Close(); });
   ASSERT_TRUE(Until([&] { return write.end.has_value(); }));
   EXPECT_EQ(write.end->code(), StatusCode::kUnavailable);
   TestCall next(store, "Echo", "next");
   ASSERT_TRUE(Until([&] { return next.end.has_value(); }));
   EXPECT_TRUE(next.end->ok()) << next.end->message();
-  EXPECT_THAT(HeardBy(1), ElementsAre("next"));
+  EXPECT_THAT(ReceivedBy(1), ElementsAre("next"));
 }
 
 TEST_F(RemoteStoreTest, WhoHasLeftIsNotAnswered) {
   TestCall gone(store, "Keep", "first");
-  ASSERT_TRUE(Until([&] { return !HeardBy(0).empty(); }));
+  ASSERT_TRUE(Until([&] { return !ReceivedBy(0).empty(); }));
   gone.Leave();
   servers[0].Run([&] {
-    if (members[0].kept == nullptr) return;  // it knows already
-    members[0].kept->Send("late");
-    members[0].kept->Finish(Status::Ok());
+    if (members[0].pending_call == nullptr) return;  // it knows already
+    members[0].pending_call->Send("late");
+    members[0].pending_call->Finish(Status::Ok());
   });
   TestCall next(store, "Echo", "next");
   ASSERT_TRUE(Until([&] { return next.end.has_value(); }));

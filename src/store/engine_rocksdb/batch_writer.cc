@@ -69,37 +69,37 @@ Result<GroupPlace> BatchWriter::Settled(GroupId group) {
 }
 
 // The first job of each group that has one, in the order of their rows.
-std::vector<BatchWriter::Taken> BatchWriter::Take() {
+std::vector<BatchWriter::ActiveJob> BatchWriter::TakeJobs() {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::map<GroupId, Job> first;
   for (Job& job : std::exchange(jobs_, {})) {
     const GroupId group = job.group;
     (first.contains(group) ? jobs_.emplace_back() : first[group]) = std::move(job);
   }
-  std::vector<Taken> taken;
+  std::vector<ActiveJob> active_jobs;
   for (auto& [group, job] : first) {
     const auto place = places_.find(group);
-    taken.push_back({std::move(job), place == places_.end() ? GroupPlace() : place->second, {}});
+    active_jobs.push_back({std::move(job), place == places_.end() ? GroupPlace() : place->second, {}});
   }
-  return taken;
+  return active_jobs;
 }
 
 void BatchWriter::Run() {
-  std::vector<Taken> together;
+  std::vector<ActiveJob> together;
   std::uint64_t bytes = 0;
-  for (Taken& taken : Take()) {
+  for (ActiveJob& active : TakeJobs()) {
     (void)TakeFailedRead();
-    if (taken.job.build) taken.batch = taken.job.build();
-    if (taken.job.kind == JobKind::kAbandon || taken.job.kind == JobKind::kSweep) {
-      const Status cleaned = Clean(taken);  // what stays is removed at the next start
-      Finish(std::move(taken), cleaned);
-    } else if (taken.job.group == GroupId(1) || taken.batch.bytes >= kOwnFilesBytes) {
-      std::vector<Taken> alone;
-      alone.push_back(std::move(taken));
+    if (active.job.build) active.batch = active.job.build();
+    if (active.job.kind == JobKind::kAbandon || active.job.kind == JobKind::kSweep) {
+      const Status cleaned = Clean(active);  // what stays is removed at the next start
+      Finish(std::move(active), cleaned);
+    } else if (active.job.group == GroupId(1) || active.batch.bytes >= kOwnFilesBytes) {
+      std::vector<ActiveJob> alone;
+      alone.push_back(std::move(active));
       Ingest(std::move(alone), /*narrow=*/true);
     } else {
-      bytes += taken.batch.bytes;
-      together.push_back(std::move(taken));
+      bytes += active.batch.bytes;
+      together.push_back(std::move(active));
       if (bytes < kSharedFileBytes) continue;
       bytes = 0;
       Ingest(std::exchange(together, {}), /*narrow=*/false);
@@ -108,8 +108,8 @@ void BatchWriter::Run() {
   if (!together.empty()) Ingest(std::move(together), /*narrow=*/false);
 }
 
-void BatchWriter::Fill(const Taken& taken, IncomingFiles& files) {
-  const auto& [job, place, batch] = taken;
+void BatchWriter::Fill(const ActiveJob& active, IncomingFiles& files) {
+  const auto& [job, place, batch] = active;
   if (job.kind == JobKind::kDrop) {
     files.EraseWhole(RowPrefix(job.group, 0), RowPrefix(job.group, kNoIncarnation));
     if (place.incarnation > 1) files.AddForeign(PointerKey(job.group), nullptr);
@@ -134,13 +134,13 @@ void BatchWriter::Fill(const Taken& taken, IncomingFiles& files) {
   }
 }
 
-void BatchWriter::Ingest(std::vector<Taken> all, bool narrow) {
+void BatchWriter::Ingest(std::vector<ActiveJob> all, bool narrow) {
   const std::uint64_t before = rocksdb::get_iostats_context()->bytes_written;
   const auto began = std::chrono::steady_clock::now();
   Status status;
   {
     IncomingFiles incoming(files_, narrow);
-    for (const Taken& taken : all) Fill(taken, incoming);
+    for (const ActiveJob& active : all) Fill(active, incoming);
     status = incoming.TakeIn();
   }
   const std::chrono::nanoseconds took = std::chrono::steady_clock::now() - began;
@@ -153,38 +153,38 @@ void BatchWriter::Ingest(std::vector<Taken> all, bool narrow) {
     if (status.ok()) ++stats_.writes;
     if (status.ok()) stats_.write_times.Add(static_cast<std::uint64_t>(took.count()));
   }
-  for (Taken& taken : all) {
-    if (status.ok()) Note(taken);
+  for (ActiveJob& active : all) {
+    if (status.ok()) Note(active);
     // Or the room would come back only with some later compaction.
-    const bool frees = status.ok() && taken.job.kind == JobKind::kDrop && taken.place.bytes >= kOwnFilesBytes;
-    const Status ended = frees ? Clean(taken) : status;
-    Finish(std::move(taken), ended);
+    const bool frees = status.ok() && active.job.kind == JobKind::kDrop && active.place.bytes >= kOwnFilesBytes;
+    const Status ended = frees ? Clean(active) : status;
+    Finish(std::move(active), ended);
   }
 }
 
-Status BatchWriter::Clean(const Taken& taken) {
+Status BatchWriter::Clean(const ActiveJob& active) {
   const auto clean = [&](std::uint64_t from, std::uint64_t to) {
-    return files_.Clean(RowPrefix(taken.job.group, from), RowPrefix(taken.job.group, to));
+    return files_.Clean(RowPrefix(active.job.group, from), RowPrefix(active.job.group, to));
   };
-  const std::uint64_t in_use = taken.place.incarnation;
-  if (taken.job.kind == JobKind::kAbandon) return clean(in_use + 1, in_use + 2);
+  const std::uint64_t in_use = active.place.incarnation;
+  if (active.job.kind == JobKind::kAbandon) return clean(in_use + 1, in_use + 2);
   // From 1 on: the file that says that a group was dropped begins below, and stays.
-  return clean(1, taken.job.kind == JobKind::kSweep ? in_use : in_use + 1);
+  return clean(1, active.job.kind == JobKind::kSweep ? in_use : in_use + 1);
 }
 
-void BatchWriter::Note(const Taken& taken) {
-  if (taken.job.kind == JobKind::kRows) return;
+void BatchWriter::Note(const ActiveJob& active) {
+  if (active.job.kind == JobKind::kRows) return;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    if (taken.job.kind == JobKind::kDrop) {
-      places_.erase(taken.job.group);
+    if (active.job.kind == JobKind::kDrop) {
+      places_.erase(active.job.group);
       return;
     }
-    GroupPlace& place = places_[taken.job.group];
-    place.applied = taken.batch.applied;
-    if (taken.job.kind == JobKind::kFlip) ++place.incarnation;
+    GroupPlace& place = places_[active.job.group];
+    place.applied = active.batch.applied;
+    if (active.job.kind == JobKind::kFlip) ++place.incarnation;
   }
-  Measure(taken.job.group);
+  Measure(active.job.group);
 }
 
 void BatchWriter::Measure(GroupId group) {
@@ -195,16 +195,16 @@ void BatchWriter::Measure(GroupId group) {
   places_.at(group).bytes = bytes;
 }
 
-void BatchWriter::Finish(Taken taken, const Status& status) {
-  taken.batch = {};  // what these hold goes here, not on the executor
-  taken.job.build = nullptr;
+void BatchWriter::Finish(ActiveJob active, const Status& status) {
+  active.batch = {};  // what these hold goes here, not on the executor
+  active.job.build = nullptr;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (!status.ok()) ++stats_.failures;
-    unfinished_.erase(unfinished_.find(taken.job.group));
+    unfinished_.erase(unfinished_.find(active.job.group));
   }
   finished_.notify_all();
-  if (taken.job.done) taken.job.done(status);
+  if (active.job.done) active.job.done(status);
 }
 
 std::vector<GroupId> BatchWriter::groups() const {

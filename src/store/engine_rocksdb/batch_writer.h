@@ -53,20 +53,20 @@ class BatchWriter {
   EngineStats stats() const;  // but for what is read
 
  private:
-  struct Taken {
+  struct ActiveJob {
     Job job;
     GroupPlace place;
     EngineBatch batch;
   };
 
-  std::vector<Taken> Take();
+  std::vector<ActiveJob> TakeJobs();
   void Run();
-  static void Fill(const Taken& taken, IncomingFiles& files);
-  void Ingest(std::vector<Taken> all, bool narrow);
-  Status Clean(const Taken& taken);
-  void Note(const Taken& taken);
+  static void Fill(const ActiveJob& active, IncomingFiles& files);
+  void Ingest(std::vector<ActiveJob> all, bool narrow);
+  Status Clean(const ActiveJob& active);
+  void Note(const ActiveJob& active);
   void Measure(GroupId group);
-  void Finish(Taken taken, const Status& status);
+  void Finish(ActiveJob active, const Status& status);
 
   RocksFiles& files_;
   mutable std::mutex mutex_;  // guards what follows; the writer's thread alone changes places_, and reads it without

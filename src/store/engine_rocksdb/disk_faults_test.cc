@@ -41,10 +41,10 @@ class DiskFaultsTest : public testing::Test {
     return RocksEngine::Open(std::move(options), executor_);
   }
   Status Write(RocksEngine& engine, std::uint64_t n) {
-    std::optional<Status> answer;
-    engine.Write([n] { return BatchNumber(n); }, [&](Status status) { answer = std::move(status); });
-    EXPECT_TRUE(executor_.RunUntil([&] { return answer.has_value(); }));
-    return *answer;
+    std::optional<Status> result;
+    engine.Write([n] { return BatchNumber(n); }, [&](Status status) { result = std::move(status); });
+    EXPECT_TRUE(executor_.RunUntil([&] { return result.has_value(); }));
+    return *result;
   }
   void MakeKeyspace(const std::string& directory, std::uint64_t batches = kBatches) {
     Result<std::unique_ptr<RocksEngine>> engine = Open(directory);

@@ -60,7 +60,7 @@ IOStatus GuardedFiles::TakeFailure() {
 template <class Call>
 IOStatus GuardedFiles::MakeOnce(const std::string& path, const Call& call) {
   errno = 0;
-  return Judge(path, call());
+  return TranslateError(path, call());
 }
 
 template <class Call>
@@ -68,11 +68,11 @@ IOStatus GuardedFiles::Make(const std::string& path, const Call& call) {
   IOStatus status = MakeOnce(path, call);
   if (!is_rocksdbs || !IsFailure(status)) return status;
   while (IsFailure(status) && WaitAfter(status)) status = MakeOnce(path, call);
-  if (status.ok()) Tell(status);
+  if (status.ok()) ReportAttempt(status);
   return status;
 }
 
-IOStatus GuardedFiles::Judge(const std::string& path, IOStatus status) {
+IOStatus GuardedFiles::TranslateError(const std::string& path, IOStatus status) {
   const int error = errno;
   // Also said of what may not be looked at; RocksDB would make a new database there.
   const bool hidden = status.IsNotFound() && error == EACCES;
@@ -117,7 +117,7 @@ class GuardedReader final : public rocksdb::FSRandomAccessFileOwnerWrapper {
                      rocksdb::IODebugContext* debug) override {
     IOStatus status = Reading(
         files_.Make(path_, [&] { return FSRandomAccessFileOwnerWrapper::MultiRead(requests, count, options, debug); }));
-    for (std::size_t i = 0; i < count; ++i) requests[i].status = Reading(files_.Judge(path_, requests[i].status));
+    for (std::size_t i = 0; i < count; ++i) requests[i].status = Reading(files_.TranslateError(path_, requests[i].status));
     return status;
   }
 
@@ -228,32 +228,32 @@ IOStatus GuardedFiles::NewWritableFile(const std::string& path, const rocksdb::F
     if (!again && is_manifest) manifest_ = Manifest::kDoubtful;
     return again;
   };
-  host.succeeded = [this] { Tell(IOStatus::OK()); };
+  host.succeeded = [this] { ReportAttempt(IOStatus::OK()); };
   *out = std::make_unique<RetryingFile>(std::move(*out), std::move(host));
   return status;
 }
 
-void GuardedFiles::Wait(std::function<void(const IOStatus&)> tell) {
+void GuardedFiles::Wait(std::function<void(const IOStatus&)> on_attempt) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  tell_ = std::move(tell);
+  on_attempt_ = std::move(on_attempt);
 }
 
 void GuardedFiles::GiveUp() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  tell_ = nullptr;
+  on_attempt_ = nullptr;
   given_up_.notify_all();
 }
 
-void GuardedFiles::Tell(const IOStatus& status) {
+void GuardedFiles::ReportAttempt(const IOStatus& status) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (tell_) tell_(status);
+  if (on_attempt_) on_attempt_(status);
 }
 
 bool GuardedFiles::WaitAfter(const IOStatus& failure) {
   constexpr auto kPause = std::chrono::milliseconds(100);
-  Tell(failure);
+  ReportAttempt(failure);
   std::unique_lock<std::mutex> lock(mutex_);
-  return tell_ && !given_up_.wait_for(lock, kPause, [this] { return !tell_; });
+  return on_attempt_ && !given_up_.wait_for(lock, kPause, [this] { return !on_attempt_; });
 }
 
 // The base class's writes through NewWritableFile; RocksDB's own file system would go past this one.

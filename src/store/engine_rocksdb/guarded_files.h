@@ -34,7 +34,7 @@ class GuardedFiles final : public rocksdb::FileSystemWrapper {
 
   // Once the database is open. `tell` hears of each attempt that failed and of the one that did not, on the thread that
   // waits; it must not call back.
-  void Wait(std::function<void(const rocksdb::IOStatus&)> tell);
+  void Wait(std::function<void(const rocksdb::IOStatus&)> on_attempt);
   // Nothing is waited for any more; for the end.
   void GiveUp();
 
@@ -89,16 +89,16 @@ class GuardedFiles final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus Make(const std::string& path, const Call& call);
   template <class Call>
   rocksdb::IOStatus MakeOnce(const std::string& path, const Call& call);
-  rocksdb::IOStatus Judge(const std::string& path, rocksdb::IOStatus status);
+  rocksdb::IOStatus TranslateError(const std::string& path, rocksdb::IOStatus status);
   bool IsNeeded(const std::string& path);
   bool WaitAfter(const rocksdb::IOStatus& failure);
-  void Tell(const rocksdb::IOStatus& status);
+  void ReportAttempt(const rocksdb::IOStatus& status);
 
   std::atomic<Manifest> manifest_{Manifest::kKnown};
   std::mutex mutex_;
   std::condition_variable given_up_;
   rocksdb::IOStatus failure_;                           // guarded by mutex_
-  std::function<void(const rocksdb::IOStatus&)> tell_;  // guarded by mutex_; empty: nothing is waited for
+  std::function<void(const rocksdb::IOStatus&)> on_attempt_;  // guarded by mutex_; empty: nothing is waited for
 };
 
 }  // namespace quorate::store

@@ -11,9 +11,9 @@ IOStatus RetryingFile::Append(const rocksdb::Slice& data, const Options& options
     if (!status.ok()) return status;
     host_.succeeded();
   }
-  const bool kept = unsynced_.size() == size_ - synced_ && unsynced_.size() + data.size() <= kKeptBytesMax;
+  const bool buffered = unsynced_.size() == size_ - synced_ && unsynced_.size() + data.size() <= kBufferedBytesMax;
   size_ += data.size();
-  if (kept) {
+  if (buffered) {
     unsynced_.append(data.data(), data.size());
   } else {
     unsynced_ = {};
@@ -25,8 +25,8 @@ IOStatus RetryingFile::Append(const rocksdb::Slice& data, const Options& options
 IOStatus RetryingFile::Sync(const Options& options, Debug* debug) {
   IOStatus status = file_->Sync(options, debug);
   if (!status.ok()) {
-    const bool kept = unsynced_.size() == size_ - synced_;
-    while (!status.ok() && kept && host_.wait(status)) {
+    const bool buffered = unsynced_.size() == size_ - synced_;
+    while (!status.ok() && buffered && host_.wait(status)) {
       status = WriteAgain(synced_, unsynced_, options, debug);
       if (status.ok()) status = file_->Sync(options, debug);
     }

@@ -53,7 +53,7 @@ class RetryingFile final : public rocksdb::FSWritableFile {
   }
 
  private:
-  static constexpr std::size_t kKeptBytesMax = 4 << 20;
+  static constexpr std::size_t kBufferedBytesMax = 4 << 20;
 
   // On a fresh handle: what stands from `size` on becomes `data`.
   IOStatus WriteAgain(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug);

@@ -84,14 +84,14 @@ Attempt::Stage Attempt::ByTheVotes() const {
 }
 
 void Attempt::AfterPrepares() {
-  const Places asked = tally_.prepared | tally_.silent;
-  if (tally_.refused != 0) return Finish(Stage::kAborted, asked);
+  const Places maybe_prepared = tally_.prepared | tally_.silent;
+  if (tally_.refused != 0) return Finish(Stage::kAborted, maybe_prepared);
   if (tally_.silent != 0) {
-    const bool nobody_commits = classic_ || asked != all_ || QUORATE_BUG(across_asker_aborts_by_itself);
-    return nobody_commits ? Finish(Stage::kAborted, asked) : Begin(Phase::kAsking, Move::Verb::kWithdraw, all_);
+    const bool nobody_commits = classic_ || maybe_prepared != all_ || QUORATE_BUG(across_asker_aborts_by_itself);
+    return nobody_commits ? Finish(Stage::kAborted, maybe_prepared) : Begin(Phase::kAsking, Move::Verb::kWithdraw, all_);
   }
-  if (asked != all_) {
-    const int next = (first_ + std::popcount(asked)) % std::popcount(all_);
+  if (maybe_prepared != all_) {
+    const int next = (first_ + std::popcount(maybe_prepared)) % std::popcount(all_);
     return Send({Move::Verb::kPrepare}, Places{1} << next);
   }
   if (!classic_ || QUORATE_BUG(across_classic_skips_its_decision)) return Finish(ByTheVotes(), all_);

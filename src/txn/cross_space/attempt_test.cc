@@ -34,7 +34,7 @@ class AttemptExplorer {
     World first;
     Adopt(&first, 0, {Attempt::ForCoordinator(scope_.places, scope_.classic, scope_.in_order, scope_.first), {}});
     for (Reach(first); !open_.empty() && flaw_.empty(); open_.pop_front()) Expand(*open_.front());
-    return flaw_.empty() && told_.size() < 3 ? "not every outcome was reached" : flaw_;
+    return flaw_.empty() && reported_outcomes_.size() < 3 ? "not every outcome was reached" : flaw_;
   }
   std::size_t states() const { return seen_.size(); }
 
@@ -48,7 +48,7 @@ class AttemptExplorer {
 
   struct Actor {
     std::optional<Attempt> attempt;
-    std::vector<Request> asked;
+    std::vector<Request> in_flight;
     auto operator<=>(const Actor&) const = default;
   };
   struct Place {
@@ -60,7 +60,7 @@ class AttemptExplorer {
   struct Truth {
     std::array<Place, 3> places{};
     Attempt::Places deleted = 0;
-    Stage told = Stage::kUnheard;  // to the client
+    Stage reported = Stage::kUnheard;  // to the client
     auto operator<=>(const Truth&) const = default;
   };
   struct World {
@@ -78,17 +78,17 @@ class AttemptExplorer {
   }
 
   void Adopt(World* world, std::size_t slot, Actor actor) {
-    for (const Request& request : actor.attempt->TakeRequests()) actor.asked.push_back(request);
+    for (const Request& request : actor.attempt->TakeRequests()) actor.in_flight.push_back(request);
     const std::optional<Stage> outcome = actor.attempt->outcome();
-    if (slot == 0 && outcome && outcome != Stage::kForgotten) world->truth.told = *outcome;
-    while (!actor.asked.empty() && (actor.attempt->over() || actor.asked.front().round != actor.asked.back().round)) {
-      world->strays.push_back({0, actor.asked.front().place, actor.asked.front().move});
-      actor.asked.erase(actor.asked.begin());
+    if (slot == 0 && outcome && outcome != Stage::kForgotten) world->truth.reported = *outcome;
+    while (!actor.in_flight.empty() && (actor.attempt->over() || actor.in_flight.front().round != actor.in_flight.back().round)) {
+      world->strays.push_back({0, actor.in_flight.front().place, actor.in_flight.front().move});
+      actor.in_flight.erase(actor.in_flight.begin());
     }
     world->actors.at(slot) = actor.attempt->over() ? 0 : Number(std::move(actor));
   }
 
-  static void Take(Place* place, const Move& move) {
+  static void ApplyAction(Place* place, const Move& move) {
     const ParticipantState before = std::exchange(place->state, After(place->state, move));
     if (before.stage == Stage::kPrepared && place->state.stage != Stage::kPrepared)
       place->end = place->state.stage;
@@ -98,7 +98,7 @@ class AttemptExplorer {
   std::vector<World> Executed(const World& world, const Request& request) const {
     std::vector<World> all;
     if (request.move.verb != Verb::kPrepare) {
-      Take(&all.emplace_back(world).truth.places.at(request.place), request.move);
+      ApplyAction(&all.emplace_back(world).truth.places.at(request.place), request.move);
     } else if (MayPrepare(world.truth.places.at(request.place).state.stage)) {
       for (const Stage vote : {Stage::kFirst, Stage::kSecond, Stage::kAborted}) {
         all.emplace_back(world).truth.places.at(request.place) = {
@@ -109,26 +109,26 @@ class AttemptExplorer {
     return all;
   }
 
-  void Answer(const World& world, std::size_t slot, const Request& request) {
-    const auto tell = [&](World next, const auto& answer) {
+  void ExploreReplies(const World& world, std::size_t slot, const Request& request) {
+    const auto reply = [&](World next, const auto& answer) {
       Actor actor = *actors_[world.actors.at(slot)];
-      std::erase(actor.asked, request);
+      std::erase(actor.in_flight, request);
       actor.attempt->On(request, answer);
       Adopt(&next, slot, std::move(actor));
       Reach(std::move(next));
     };
-    for (const World& next : Executed(world, request)) tell(next, next.truth.places.at(request.place).state);
-    if (request.move.verb == Verb::kPrepare) tell(world, RequestError::kRefused);
+    for (const World& next : Executed(world, request)) reply(next, next.truth.places.at(request.place).state);
+    if (request.move.verb == Verb::kPrepare) reply(world, RequestError::kRefused);
     if (const Attempt::Places place = 1U << request.place; (scope_.deleted & place) != 0) {
       World next = world;
       next.truth.deleted |= place;
-      tell(next, RequestError::kLost);
+      reply(next, RequestError::kLost);
     }
     if (world.silences == scope_.silences) return;
     World next = world;
     ++next.silences;
     next.strays.push_back({0, request.place, request.move});
-    tell(next, RequestError::kSilent);
+    reply(next, RequestError::kSilent);
   }
 
   void Expand(const World& world) {
@@ -136,7 +136,7 @@ class AttemptExplorer {
       return place.state.stage == Stage::kPrepared || IsCommitted(place.state.stage);
     };
     for (std::size_t slot = 0; slot <= scope_.resolvers; ++slot) {
-      for (const Request& request : actors_[world.actors.at(slot)]->asked) Answer(world, slot, request);
+      for (const Request& request : actors_[world.actors.at(slot)]->in_flight) ExploreReplies(world, slot, request);
       if (slot == 0 || world.actors.at(slot) != 0 || std::ranges::none_of(world.truth.places, has_row)) continue;
       World next = world;
       Adopt(&next, slot, {Attempt::ForResolver(scope_.places, scope_.classic), {}});
@@ -148,7 +148,7 @@ class AttemptExplorer {
     for (std::size_t place = 0; place < scope_.places; ++place) {  // an abort is swept away, or the node's mark rises
       if (has_row(world.truth.places.at(place))) continue;
       World next = world;
-      Take(&next.truth.places.at(place), {Verb::kForget});
+      ApplyAction(&next.truth.places.at(place), {Verb::kForget});
       Reach(std::move(next));
     }
   }
@@ -167,15 +167,15 @@ class AttemptExplorer {
     const auto [known, fresh] = seen_.insert(std::move(world));
     if (!fresh) return;
     open_.push_back(&*known);
-    if (judged_.insert(known->truth).second) Judge(Recovered(known->truth));
+    if (judged_.insert(known->truth).second) CheckInvariants(Recovered(known->truth));
   }
 
   Truth Recovered(Truth truth) const {
     Attempt resolver = Attempt::ForResolver(scope_.places, scope_.classic);
-    for (std::vector<Request> asked; !(asked = resolver.TakeRequests()).empty();) {
-      for (const Request& request : asked) {
+    for (std::vector<Request> in_flight; !(in_flight = resolver.TakeRequests()).empty();) {
+      for (const Request& request : in_flight) {
         Place& place = truth.places.at(request.place);
-        Take(&place, request.move);
+        ApplyAction(&place, request.move);
         (truth.deleted >> request.place & 1) != 0 ? resolver.On(request, RequestError::kLost)
                                                   : resolver.On(request, place.state);
       }
@@ -183,7 +183,7 @@ class AttemptExplorer {
     return truth;
   }
 
-  void Judge(const Truth& truth) {
+  void CheckInvariants(const Truth& truth) {
     std::set<Stage> ends;
     Stage allowed = Stage::kFirst;
     for (std::size_t number = 0; number < scope_.places; ++number) {
@@ -197,9 +197,9 @@ class AttemptExplorer {
     const Stage end = *ends.begin();
     if (ends.size() > 1) flaw_ = "it ends differently in two spaces";
     if (end != Stage::kAborted && end != allowed) flaw_ = "it commits against the votes";
-    if (truth.told == Stage::kUnheard) return;
-    told_.insert(truth.told);
-    if (truth.told != end && (truth.deleted == 0 || end != Stage::kAborted)) flaw_ = "the client was told otherwise";
+    if (truth.reported == Stage::kUnheard) return;
+    reported_outcomes_.insert(truth.reported);
+    if (truth.reported != end && (truth.deleted == 0 || end != Stage::kAborted)) flaw_ = "the client was told otherwise";
   }
 
   const AttemptScope scope_;
@@ -208,7 +208,7 @@ class AttemptExplorer {
   std::set<World> seen_;
   std::deque<const World*> open_;
   std::set<Truth> judged_;
-  std::set<Stage> told_;
+  std::set<Stage> reported_outcomes_;
   std::string flaw_;
 };
 

@@ -39,8 +39,8 @@ struct Late {
 };
 // A question of recovery; `answer`: it has been carried out, and the answer is on its way.
 struct Flight {
-  Ask ask;
-  std::optional<Answer> answer;
+  RecoveryRequest request;
+  std::optional<RecoveryResponse> response;
 };
 
 struct World {
@@ -55,17 +55,17 @@ struct World {
   Recovery recovery;
   std::vector<Flight> flights;
   std::uint64_t now_ms = 0;
-  Outcome told = Outcome::kOpen;
+  Outcome reported = Outcome::kOpen;
   int faults = 0;
   int crashes = 0;
-  int looks = 0;
+  int polls = 0;
   bool compares_hold = true;
 };
 
 class Model {
  public:
   // `behind`: another one has gone before, whose decision begins this one.
-  Model(int faults, int crashes, int looks, bool compares_hold, bool named = false, bool behind = false)
+  Model(int faults, int crashes, int polls, bool compares_hold, bool named = false, bool behind = false)
       : behind_(behind) {
     ModelStore store;
     who_ = Run(&store, Identify(0xabcdef)).identity();
@@ -78,7 +78,7 @@ class Model {
     }
     first.faults = faults;
     first.crashes = crashes;
-    first.looks = looks;
+    first.polls = polls;
     first.compares_hold = compares_hold;
     first.program.emplace(std::vector<std::string>{"a", "b"}, named);
     Explore(std::move(first));
@@ -92,8 +92,8 @@ class Model {
  private:
   static std::string Describe(const World& world) {
     std::string text = world.store.Describe() + std::to_string(world.now_ms) + "/" +
-                       std::string(OutcomeName(world.told)) + "/" + std::to_string(world.faults) +
-                       std::to_string(world.crashes) + std::to_string(world.looks) +
+                       std::string(OutcomeName(world.reported)) + "/" + std::to_string(world.faults) +
+                       std::to_string(world.crashes) + std::to_string(world.polls) +
                        (world.program ? world.program->Describe() : "dead");
     for (const auto& [name, database] : world.databases) {
       text += std::to_string(static_cast<int>(database.branch)) + (database.foreign ? "f" : "-");
@@ -105,18 +105,18 @@ class Model {
       unordered.insert("l" + std::to_string(static_cast<int>(late.step_request.step)) + late.step_request.database);
     for (const std::string& one : unordered) text += one;
     text += world.recovery.Describe();
-    for (const Flight& flight : world.flights) text += flight.answer ? "A" + AnswerText(*flight.answer) : "q";
+    for (const Flight& flight : world.flights) text += flight.response ? "A" + DescribeResponse(*flight.response) : "q";
     return text;
   }
-  static std::string AnswerText(const Answer& answer) {
-    std::string text = std::to_string(answer.index());
-    if (const auto* list = std::get_if<std::vector<Prepared>>(&answer)) {
+  static std::string DescribeResponse(const RecoveryResponse& response) {
+    std::string text = std::to_string(response.index());
+    if (const auto* list = std::get_if<std::vector<Prepared>>(&response)) {
       for (const Prepared& one : *list) text += one.raw;
     }
-    if (const auto* entries = std::get_if<std::vector<Entry>>(&answer)) {
+    if (const auto* entries = std::get_if<std::vector<Entry>>(&response)) {
       for (const Entry& one : *entries) text += one.id + std::string(OutcomeName(one.outcome));
     }
-    if (const auto* outcome = std::get_if<Outcome>(&answer)) text += OutcomeName(*outcome);
+    if (const auto* outcome = std::get_if<Outcome>(&response)) text += OutcomeName(*outcome);
     return text;
   }
 
@@ -130,7 +130,7 @@ class Model {
       Check(world);
       const std::size_t before = stack.size();
       Steps(world, &stack);
-      if (stack.size() == before) Settle(world);
+      if (stack.size() == before) RecoverAndCheck(world);
     }
   }
 
@@ -182,16 +182,16 @@ class Model {
     const StepRequest step_request = base.orders[i];
     base.orders.erase(base.orders.begin() + static_cast<std::ptrdiff_t>(i));
     World good = base;
-    Tell(&good, step_request, CarryOut(&good, step_request));
+    DeliverReply(&good, step_request, CarryOut(&good, step_request));
     add(std::move(good));
     if (world.faults == 0) return;
     --base.faults;
     World lost = base;  // done, and nobody hears of it
     CarryOut(&lost, step_request);
-    Tell(&lost, step_request, Reply{Said::kUnknown, std::nullopt});
+    DeliverReply(&lost, step_request, Reply{StepResult::kUnknown, std::nullopt});
     add(std::move(lost));
     base.late.push_back({step_request});  // perhaps later
-    Tell(&base, step_request, Reply{Said::kUnknown, std::nullopt});
+    DeliverReply(&base, step_request, Reply{StepResult::kUnknown, std::nullopt});
     add(std::move(base));
   }
 
@@ -216,47 +216,47 @@ class Model {
   template <class Add>
   void RecoverySteps(const World& world, const Add& add) {
     if (world.flights.empty()) {
-      if (world.looks == 0) return;
-      World looks = world;
-      --looks.looks;
-      TakeAsks(&looks);
-      return add(std::move(looks));
+      if (world.polls == 0) return;
+      World polled = world;
+      --polled.polls;
+      CollectRecoveryRequests(&polled);
+      return add(std::move(polled));
     }
     for (std::size_t i = 0; i < world.flights.size(); ++i) {
       World next = world;
-      const Question& question = next.flights[i].ask.what;
-      const bool carried_out = next.flights[i].answer.has_value();
-      if (!carried_out) next.flights[i].answer = Serve(&next, question);
+      const Question& question = next.flights[i].request.what;
+      const bool carried_out = next.flights[i].response.has_value();
+      if (!carried_out) next.flights[i].response = Serve(&next, question);
       // A list can be old when it arrives; the answer to anything else arrives at once.
-      if (carried_out || !std::holds_alternative<AskPrepared>(question)) Arrive(&next, i);
+      if (carried_out || !std::holds_alternative<ListPreparedRequest>(question)) Arrive(&next, i);
       add(std::move(next));
     }
   }
   // What only reads the ledger, or notes something in it, is answered before anything else happens: what it leads to
   // is what can come too late.
-  void TakeAsks(World* world) {
-    for (Ask& ask : world->recovery.Next(world->now_ms)) {
-      const bool waits = std::holds_alternative<AskPrepared>(ask.what) || std::holds_alternative<AskEnd>(ask.what) ||
-                         std::holds_alternative<AskExpire>(ask.what);
+  void CollectRecoveryRequests(World* world) {
+    for (RecoveryRequest& request : world->recovery.Next(world->now_ms)) {
+      const bool waits = std::holds_alternative<ListPreparedRequest>(request.what) || std::holds_alternative<EndBranchRequest>(request.what) ||
+                         std::holds_alternative<ExpireEntryRequest>(request.what);
       if (waits) {
-        world->flights.push_back({std::move(ask), std::nullopt});
+        world->flights.push_back({std::move(request), std::nullopt});
       } else {
-        world->recovery.On(ask.ticket, Serve(world, ask.what), world->now_ms, world->now_ms);
-        TakeAsks(world);
+        world->recovery.On(request.ticket, Serve(world, request.what), world->now_ms, world->now_ms);
+        CollectRecoveryRequests(world);
       }
     }
   }
   void Arrive(World* world, std::size_t i) {
     const Flight flight = world->flights[i];
     world->flights.erase(world->flights.begin() + static_cast<std::ptrdiff_t>(i));
-    world->recovery.On(flight.ask.ticket, *flight.answer, world->now_ms, world->now_ms);
-    if (world->recovery.due_ms() > world->now_ms) TakeAsks(world);
+    world->recovery.On(flight.request.ticket, *flight.response, world->now_ms, world->now_ms);
+    if (world->recovery.due_ms() > world->now_ms) CollectRecoveryRequests(world);
   }
 
   // ---- Who carries it out
 
   struct Reply {
-    Said said = Said::kYes;
+    StepResult result = StepResult::kYes;
     std::optional<Outcome> outcome;
   };
 
@@ -267,10 +267,10 @@ class Model {
         DecideArguments former{.id = kFormer, .now_ms = 1};
         former.next = arguments;
         const Decide decided = Run(&world->store, Decide(who_, former));
-        return {decided.next_begun() ? Said::kYes : Said::kNo, std::nullopt};
+        return {decided.next_begun() ? StepResult::kYes : StepResult::kNo, std::nullopt};
       }
       const Begin begun = Run(&world->store, Begin(who_, arguments));
-      return {begun.result().ok() ? Said::kYes : Said::kNo, std::nullopt};
+      return {begun.result().ok() ? StepResult::kYes : StepResult::kNo, std::nullopt};
     }
     if (step_request.step == Step::kDecide || step_request.step == Step::kAbort) {
       const bool commit = step_request.step == Step::kDecide;
@@ -279,7 +279,7 @@ class Model {
       if (!decided.result().ok()) violation_ = decided.result().status().message();
       // What it compared is another after it: asked again it must not be judged again.
       if (commit) world->compares_hold = false;
-      return {Said::kYes, decided.result().ok() ? *decided.result() : Outcome::kExpired};
+      return {StepResult::kYes, decided.result().ok() ? *decided.result() : Outcome::kExpired};
     }
     At& branch = world->databases.at(step_request.database).branch;
     switch (step_request.step) {
@@ -287,11 +287,11 @@ class Model {
         branch = At::kActive;
         return {};
       case Step::kPrepare:
-        if (branch != At::kActive) return {Said::kNo, std::nullopt};
+        if (branch != At::kActive) return {StepResult::kNo, std::nullopt};
         branch = At::kPrepared;
         return {};
       case Step::kCommit:
-        if (branch != At::kPrepared) return {Said::kNo, std::nullopt};
+        if (branch != At::kPrepared) return {StepResult::kNo, std::nullopt};
         branch = At::kCommitted;
         return {};
       default:
@@ -300,16 +300,16 @@ class Model {
     }
   }
 
-  void Tell(World* world, const StepRequest& step_request, const Reply& reply) {
+  void DeliverReply(World* world, const StepRequest& step_request, const Reply& reply) {
     if (reply.outcome) {
       world->program->OnOutcome(step_request, *reply.outcome);
     } else {
-      world->program->On(step_request, reply.said);
+      world->program->On(step_request, reply.result);
     }
-    if (world->program->outcome() != Outcome::kOpen) world->told = world->program->outcome();
+    if (world->program->outcome() != Outcome::kOpen) world->reported = world->program->outcome();
   }
 
-  Answer Serve(World* world, const Question& question) {
+  RecoveryResponse Serve(World* world, const Question& question) {
     ModelStore& store = world->store;
     const auto read = [&store, world](const KeyRange& range) {
       std::vector<StoredValue> found;
@@ -319,7 +319,7 @@ class Model {
       for (Entry& entry : entries) entry.begun_ms = world->now_ms;
       return entries;
     };
-    if (const auto* list = std::get_if<AskPrepared>(&question)) {
+    if (const auto* list = std::get_if<ListPreparedRequest>(&question)) {
       const ModelDatabase& database = world->databases.at(list->database);
       std::vector<Prepared> prepared;
       if (database.branch == At::kPrepared) prepared.push_back(database.ours);
@@ -330,15 +330,15 @@ class Model {
       }
       return prepared;
     }
-    if (std::holds_alternative<AskEntries>(question)) return read(EntriesOf(kId));
-    if (std::holds_alternative<AskOpen>(question) || std::holds_alternative<AskOldest>(question))
+    if (std::holds_alternative<ReadEntriesRequest>(question)) return read(EntriesOf(kId));
+    if (std::holds_alternative<ListOpenRequest>(question) || std::holds_alternative<ListOldestRequest>(question))
       return read(AllEntries(""));
-    if (const auto* expire = std::get_if<AskExpire>(&question)) {
+    if (const auto* expire = std::get_if<ExpireEntryRequest>(&question)) {
       const Decide decided =
           Run(&store, Decide(who_, {expire->id, expire->attempt, Outcome::kAbort, false, "", "its limit was over"}));
-      return decided.result().ok() ? Answer(*decided.result()) : Answer(decided.result().status());
+      return decided.result().ok() ? RecoveryResponse(*decided.result()) : RecoveryResponse(decided.result().status());
     }
-    if (const auto* end = std::get_if<AskEnd>(&question)) {
+    if (const auto* end = std::get_if<EndBranchRequest>(&question)) {
       ModelDatabase& database = world->databases.at(end->database);
       if (end->branch.raw != database.ours.raw) database.foreign = false;
       if (end->branch.raw != database.ours.raw || database.branch != At::kPrepared)
@@ -346,8 +346,8 @@ class Model {
       database.branch = end->commit ? At::kCommitted : At::kRolledBack;
       return std::monostate();
     }
-    if (const auto* note = std::get_if<AskNoteEnded>(&question)) store.Run(NoteEnded(note->entry, world->now_ms));
-    if (const auto* forget = std::get_if<AskForget>(&question)) {
+    if (const auto* note = std::get_if<RecordEndedRequest>(&question)) store.Run(NoteEnded(note->entry, world->now_ms));
+    if (const auto* forget = std::get_if<ForgetEntriesRequest>(&question)) {
       for (const Entry& entry : forget->entries) store.Run(Forget(entry));
       for (const auto& [name, database] : world->databases) {
         if (database.branch == At::kPrepared) violation_ = "forgotten while " + name + " holds it prepared";
@@ -370,12 +370,12 @@ class Model {
     const bool keys = world.store.Has(kProgramsKey);
     if (committed && (rolled_back || !keys)) violation_ = "a half: " + Describe(world);
     if (keys && rolled_back) violation_ = "keys without rows: " + Describe(world);
-    if (world.told == Outcome::kCommit && !keys) violation_ = "told commit, and nothing was decided";
-    if (world.told == Outcome::kAbort && keys) violation_ = "told abort, and it was committed: " + Describe(world);
+    if (world.reported == Outcome::kCommit && !keys) violation_ = "told commit, and nothing was decided";
+    if (world.reported == Outcome::kAbort && keys) violation_ = "told abort, and it was committed: " + Describe(world);
   }
 
   // When all is well again and time has passed, nothing is in doubt.
-  void Settle(World world) {
+  void RecoverAndCheck(World world) {
     ++settled_;
     world.faults = 0;
     if (world.program) world = Crash(std::move(world));
@@ -383,9 +383,9 @@ class Model {
     for (const auto& [name, database] : world.databases) EndSession(&world, name);
     for (int round = 0; round < 8; ++round) {
       world.now_ms += kLimitMs + 1;
-      TakeAsks(&world);
+      CollectRecoveryRequests(&world);
       while (!world.flights.empty()) {
-        if (!world.flights.front().answer) world.flights.front().answer = Serve(&world, world.flights.front().ask.what);
+        if (!world.flights.front().response) world.flights.front().response = Serve(&world, world.flights.front().request.what);
         Arrive(&world, 0);
       }
     }
@@ -398,7 +398,7 @@ class Model {
       }
       end += database.branch == At::kCommitted ? "committed " : "nothing ";
     }
-    ends_.insert(end + std::string(OutcomeName(world.told)));
+    ends_.insert(end + std::string(OutcomeName(world.reported)));
   }
 
   const bool behind_;
@@ -450,9 +450,9 @@ TEST(TwoPhase, WhatTheLedgerRefusesToWriteIsAborted) {
   for (const Step step : {Step::kBegin, Step::kWork, Step::kPrepare}) {
     const std::vector<StepRequest> orders = program.Next();
     ASSERT_EQ(orders, (std::vector<StepRequest>{{step, step == Step::kBegin ? "" : "a"}}));
-    program.On(orders.front(), Said::kYes);
+    program.On(orders.front(), StepResult::kYes);
   }
-  program.On(program.Next().front(), Said::kNo);  // kDecide
+  program.On(program.Next().front(), StepResult::kNo);  // kDecide
   const std::vector<StepRequest> abort = program.Next();
   ASSERT_EQ(abort, (std::vector<StepRequest>{{Step::kAbort, ""}}));
   program.OnOutcome(abort.front(), Outcome::kAbort);

@@ -16,7 +16,7 @@ namespace quorate::txn {
 
 inline constexpr std::size_t kPartsMax = 32;
 inline constexpr std::uint64_t kRepeatableMs = 3'600'000;  // an id that is older, or so far ahead, is refused
-inline constexpr std::uint64_t kOutcomeKeptMs = 2 * kRepeatableMs;
+inline constexpr std::uint64_t kOutcomeRetentionMs = 2 * kRepeatableMs;
 
 struct Part {
   std::string space;  // its name
@@ -38,7 +38,7 @@ struct Transaction {
   bool default_last = false;      // set from coord::across::kDefaultLastLevel on
 };
 
-struct PartAnswer {
+struct PartResult {
   // Of a transaction that only reads, what it saw. Of another, the space's after it; 0 where that is not known yet, and
   // so are then the revisions of keys that it reads after writing them.
   Revision revision = 0;
@@ -46,11 +46,11 @@ struct PartAnswer {
   std::vector<coord::ResponseOp> responses;
   bool responses_lost = false;  // of a repeat: they had more than 64 KiB, and were not kept
 };
-struct TransactionAnswer {
+struct TransactionResult {
   std::string id;
   bool succeeded = false;
   bool repeated = false;          // it had run before, and this is what it gave then
-  std::vector<PartAnswer> parts;  // in the request's order
+  std::vector<PartResult> parts;  // in the request's order
 };
 
 // An attempt of a transaction with databases, in the ledger of the space "default" (txn/sql/ledger.h).
@@ -68,7 +68,7 @@ struct PreparedPart {
   std::string space, id;
   std::uint32_t record_attempt = 0;  // not 0: the ledger decides it
   bool classic = false;
-  ReplicaId asked;                  // the node
+  ReplicaId coordinator;                  // the node
   std::int64_t since_ms = 0;        // since 1970, by the clock of the space's leader
   std::vector<std::string> spaces;  // all that take part
   std::vector<Keys> keys;           // the first 16

@@ -190,23 +190,23 @@ void Identify::Write(const LedgerIdentity& identity) {
   next_.reads = {{ServiceKey(), ""}};
 }
 
-bool Identify::On(const StoreAnswer& answer) {
-  if (answer.ran == StoreAnswer::Ran::kWrites) {
+bool Identify::On(const StoreResponse& response) {
+  if (response.ran == StoreResponse::Ran::kWrites) {
     if (writing_) {
-      identity_.changed = answer.revision;
+      identity_.changed = response.revision;
       return false;
     }
-    Write({Hex(random_), answer.cluster, 0, 0});
+    Write({Hex(random_), response.cluster, 0, 0});
     return true;
   }
-  std::optional<LedgerIdentity> found = ParseIdentity(answer.found);
+  std::optional<LedgerIdentity> found = ParseIdentity(response.found);
   if (!found) {  // it went in between, or somebody wrote something else there: as if there were none
-    Write({Hex(random_), answer.cluster, 0, answer.found.empty() ? 0 : answer.found.front().changed});
+    Write({Hex(random_), response.cluster, 0, response.found.empty() ? 0 : response.found.front().changed});
     return true;
   }
-  if (found->cluster != answer.cluster && !QUORATE_BUG(txn_restored_store_trusted)) {
-    found->cluster = answer.cluster;
-    found->restored = answer.revision;
+  if (found->cluster != response.cluster && !QUORATE_BUG(txn_restored_store_trusted)) {
+    found->cluster = response.cluster;
+    found->restored = response.revision;
     Write(*found);
     return true;
   }
@@ -218,10 +218,10 @@ bool Identify::On(const StoreAnswer& answer) {
 
 Begin::Begin(const LedgerIdentity& identity, BeginArguments arguments)
     : identity_(identity), arguments_(std::move(arguments)) {
-  Ask(1, nullptr);
+  BuildRequest(1, nullptr);
 }
 
-void Begin::Ask(std::uint32_t attempt, const Entry* former) {
+void Begin::BuildRequest(std::uint32_t attempt, const Entry* former) {
   attempt_ = attempt;
   next_ = {};
   next_.guards = {Unchanged(identity_)};
@@ -242,24 +242,24 @@ void Begin::Ask(std::uint32_t attempt, const Entry* former) {
   next_.reads = {{ServiceKey(), ""}, EntriesOf(arguments_.id)};
 }
 
-bool Begin::On(const StoreAnswer& answer) {
-  if (answer.ran != StoreAnswer::Ran::kReads) {
+bool Begin::On(const StoreResponse& response) {
+  if (response.ran != StoreResponse::Ran::kReads) {
     Entry entry;
     entry.id = arguments_.id;
     entry.attempt = attempt_;
     entry.databases = arguments_.databases;
     entry.begun_ms = arguments_.now_ms;
     entry.limit_ms = arguments_.limit_ms;
-    entry.created = answer.revision;
+    entry.created = response.revision;
     result_ = std::move(entry);
     return false;
   }
-  const auto identity = ParseIdentity(answer.found);
+  const auto identity = ParseIdentity(response.found);
   if (!identity || identity->changed != identity_.changed) {
     stale_ = true;
     return false;
   }
-  std::vector<Entry> entries = ParseEntries(answer.found);
+  std::vector<Entry> entries = ParseEntries(response.found);
   if (entries.empty()) return true;  // it went in between: once more
   Entry& last = entries.back();
   if (last.databases != arguments_.databases) {
@@ -274,7 +274,7 @@ bool Begin::On(const StoreAnswer& answer) {
   } else if (last.attempt == kAttemptsMax) {
     result_ = Status::FailedPrecondition("transaction " + last.id + " was begun too often: use another id");
   } else {
-    Ask(last.attempt + 1, &last);
+    BuildRequest(last.attempt + 1, &last);
     return true;
   }
   return false;
@@ -284,10 +284,10 @@ bool Begin::On(const StoreAnswer& answer) {
 
 Decide::Decide(const LedgerIdentity& identity, DecideArguments arguments)
     : identity_(identity), arguments_(std::move(arguments)) {
-  Ask();
+  BuildRequest();
 }
 
-void Decide::Ask() {
+void Decide::BuildRequest() {
   next_ = {};
   const std::string key = EntryKey(arguments_.id, arguments_.attempt);
   const std::string outcome = key + std::string(kOutcomePart);
@@ -321,19 +321,19 @@ void Decide::Adopt() {
       {EntryKey(arguments_.id, arguments_.attempt), "begun=" + now + " limit=" + now + " databases="});
 }
 
-bool Decide::On(const StoreAnswer& answer) {
-  if (answer.ran != StoreAnswer::Ran::kReads) {
-    compares_failed_ = answer.ran == StoreAnswer::Ran::kOtherwise;
+bool Decide::On(const StoreResponse& response) {
+  if (response.ran != StoreResponse::Ran::kReads) {
+    compares_failed_ = response.ran == StoreResponse::Ran::kOtherwise;
     next_begun_ = arguments_.next && !compares_failed_;
     result_ = compares_failed_ ? Outcome::kAbort : arguments_.wanted;
     return false;
   }
-  const auto identity = ParseIdentity(answer.found);
+  const auto identity = ParseIdentity(response.found);
   if (!identity || identity->changed != identity_.changed) {
     stale_ = true;
     return false;
   }
-  const std::vector<Entry> entries = ParseEntries(answer.found);
+  const std::vector<Entry> entries = ParseEntries(response.found);
   const auto entry = std::find_if(entries.begin(), entries.end(),
                                   [this](const Entry& one) { return one.attempt == arguments_.attempt; });
   if (entry == entries.end() && arguments_.by_person) {
@@ -344,7 +344,7 @@ bool Decide::On(const StoreAnswer& answer) {
     result_ = Outcome::kExpired;
   } else if (entry->outcome == Outcome::kOpen && arguments_.next) {  // it may be the next one's id that is taken
     arguments_.next.reset();
-    Ask();
+    BuildRequest();
     return true;
   } else if (entry->outcome == Outcome::kOpen) {
     result_ = FromBefore(entry->id);

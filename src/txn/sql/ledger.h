@@ -61,7 +61,7 @@ struct StoredValue {
   Revision created = 0;
   Revision changed = 0;
 };
-struct StoreAnswer {
+struct StoreResponse {
   enum class Ran : std::uint8_t { kWrites, kOtherwise, kReads };
   Ran ran = Ran::kReads;
   std::vector<StoredValue> found;  // of `reads`
@@ -118,7 +118,7 @@ class LedgerCall {
  public:
   virtual ~LedgerCall() = default;
   const StoreTransaction& next() const { return next_; }
-  virtual bool On(const StoreAnswer& answer) = 0;
+  virtual bool On(const StoreResponse& response) = 0;
 
  protected:
   StoreTransaction next_;
@@ -128,7 +128,7 @@ class LedgerCall {
 class Identify final : public LedgerCall {
  public:
   explicit Identify(std::uint64_t random);
-  bool On(const StoreAnswer& answer) override;
+  bool On(const StoreResponse& response) override;
   const LedgerIdentity& identity() const { return identity_; }
 
  private:
@@ -150,12 +150,12 @@ struct BeginArguments {
 class Begin final : public LedgerCall {
  public:
   Begin(const LedgerIdentity& identity, BeginArguments arguments);
-  bool On(const StoreAnswer& answer) override;
+  bool On(const StoreResponse& response) override;
   bool stale() const { return stale_; }                    // the identity has changed: identify, and begin anew
   const Result<Entry>& result() const { return result_; }  // ALREADY_EXISTS: the id is used for something else
 
  private:
-  void Ask(std::uint32_t attempt, const Entry* former);
+  void BuildRequest(std::uint32_t attempt, const Entry* former);
   const LedgerIdentity identity_;
   const BeginArguments arguments_;
   std::uint32_t attempt_ = 1;
@@ -179,7 +179,7 @@ struct DecideArguments {
 class Decide final : public LedgerCall {
  public:
   Decide(const LedgerIdentity& identity, DecideArguments arguments);
-  bool On(const StoreAnswer& answer) override;
+  bool On(const StoreResponse& response) override;
   bool stale() const { return stale_; }
   // kExpired: there is no such transaction, or not any more. `repeated`: it was decided before.
   const Result<Outcome>& result() const { return result_; }
@@ -189,7 +189,7 @@ class Decide final : public LedgerCall {
   bool next_begun() const { return next_begun_; }
 
  private:
-  void Ask();
+  void BuildRequest();
   void Adopt();
   const LedgerIdentity identity_;
   DecideArguments arguments_;

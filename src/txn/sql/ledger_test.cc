@@ -217,35 +217,35 @@ struct RecoveryTest : LedgerTest {
     return {PostgresName(name), "", name};
   }
   // One look at the databases, of which a holds `prepared`.
-  std::vector<AskEnd> Look(Recovery* recovery, const std::vector<Prepared>& prepared, std::uint64_t now_ms) {
-    std::vector<AskEnd> ends;
-    for (std::vector<Ask> asks = recovery->Next(now_ms); !asks.empty(); asks = recovery->Next(now_ms)) {
-      for (const Ask& ask : asks) {
-        Answer answer = std::monostate();
-        if (const auto* list = std::get_if<AskPrepared>(&ask.what))
+  std::vector<EndBranchRequest> RunRecovery(Recovery* recovery, const std::vector<Prepared>& prepared, std::uint64_t now_ms) {
+    std::vector<EndBranchRequest> ends;
+    for (std::vector<RecoveryRequest> requests = recovery->Next(now_ms); !requests.empty(); requests = recovery->Next(now_ms)) {
+      for (const RecoveryRequest& request : requests) {
+        RecoveryResponse answer = std::monostate();
+        if (const auto* list = std::get_if<ListPreparedRequest>(&request.what))
           answer = list->database == "a" ? prepared : std::vector<Prepared>();
-        if (away && std::holds_alternative<AskPrepared>(ask.what)) answer = Status::Unavailable("connection refused");
-        if (const auto* note = std::get_if<AskNoteEnded>(&ask.what)) store.Run(NoteEnded(note->entry, now_ms));
-        if (const auto* close = std::get_if<AskClose>(&ask.what)) store.Run(Close(close->entry));
-        if (std::holds_alternative<AskEntries>(ask.what) || std::holds_alternative<AskOpen>(ask.what)) {
+        if (away && std::holds_alternative<ListPreparedRequest>(request.what)) answer = Status::Unavailable("connection refused");
+        if (const auto* note = std::get_if<RecordEndedRequest>(&request.what)) store.Run(NoteEnded(note->entry, now_ms));
+        if (const auto* close = std::get_if<CloseEntryRequest>(&request.what)) store.Run(Close(close->entry));
+        if (std::holds_alternative<ReadEntriesRequest>(request.what) || std::holds_alternative<ListOpenRequest>(request.what)) {
           std::vector<StoredValue> found;
           store.Read(AllEntries(""), &found);
           std::vector<Entry> entries = ParseEntries(found);
-          if (std::holds_alternative<AskOpen>(ask.what))
+          if (std::holds_alternative<ListOpenRequest>(request.what))
             std::erase_if(entries, [](const Entry& one) { return one.outcome != Outcome::kOpen && !one.by_person; });
           answer = entries;
         }
-        if (const auto* oldest = std::get_if<AskOldest>(&ask.what)) {
+        if (const auto* oldest = std::get_if<ListOldestRequest>(&request.what)) {
           std::vector<Entry> page = Behind(oldest->after);
           if (page.size() > kPage) page.resize(kPage);
           answer = page;
         }
-        if (const auto* forget = std::get_if<AskForget>(&ask.what)) {
+        if (const auto* forget = std::get_if<ForgetEntriesRequest>(&request.what)) {
           for (const Entry& entry : forget->entries) store.Run(Forget(entry));
         }
-        if (const auto* expire = std::get_if<AskExpire>(&ask.what)) expired.push_back(expire->id);
-        if (const auto* end = std::get_if<AskEnd>(&ask.what)) ends.push_back(*end);
-        recovery->On(ask.ticket, answer, now_ms, now_ms + wall_ahead_ms);
+        if (const auto* expire = std::get_if<ExpireEntryRequest>(&request.what)) expired.push_back(expire->id);
+        if (const auto* end = std::get_if<EndBranchRequest>(&request.what)) ends.push_back(*end);
+        recovery->On(request.ticket, answer, now_ms, now_ms + wall_ahead_ms);
       }
     }
     return ends;
@@ -257,7 +257,7 @@ struct RecoveryTest : LedgerTest {
 
 TEST_F(RecoveryTest, ABranchThatTheLedgerDoesNotKnowIsShownAndLeftAlone) {
   Recovery recovery(who().service, 0, {"a"}, {});
-  EXPECT_THAT(Look(&recovery, {Branch(kId)}, 10'000), testing::IsEmpty());
+  EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, 10'000), testing::IsEmpty());
   EXPECT_THAT(recovery.reports().at("a").strays, testing::ElementsAre(Branch(kId)));
 }
 
@@ -268,8 +268,8 @@ TEST_F(RecoveryTest, AfterARestoreNothingIsRolledBackAndWhatCommittedIsCommitted
   ASSERT_TRUE(Start(aborted).result().ok());
   store.cluster = 8;
   Recovery recovery(who().service, who().restored, {"a"}, {});
-  Look(&recovery, {Branch(kId), Branch(aborted)}, 5'000);  // starts their timers
-  const std::vector<AskEnd> ends = Look(&recovery, {Branch(kId), Branch(aborted)}, 10'000);
+  RunRecovery(&recovery, {Branch(kId), Branch(aborted)}, 5'000);  // starts their timers
+  const std::vector<EndBranchRequest> ends = RunRecovery(&recovery, {Branch(kId), Branch(aborted)}, 10'000);
   ASSERT_EQ(ends.size(), 1);
   EXPECT_TRUE(ends[0].commit);
   EXPECT_EQ(ends[0].branch, Branch(kId));
@@ -290,14 +290,14 @@ TEST_F(RecoveryTest, WhatAPersonDecidesAndADatabaseDoesNotHoldIsReported) {
   ASSERT_EQ(resolve(kId), Outcome::kAbort);
   ASSERT_EQ(resolve(alone), Outcome::kAbort);
   Recovery first(who().service, 0, {"a", "b"}, {});
-  Look(&first, {Branch(kId), Branch(alone)}, 5'000);  // starts their timers
+  RunRecovery(&first, {Branch(kId), Branch(alone)}, 5'000);  // starts their timers
   // That it was there is noted before it goes, so that one who follows knows it, too.
-  EXPECT_THAT(Look(&first, {Branch(kId), Branch(alone)}, 10'000), testing::IsEmpty());
+  EXPECT_THAT(RunRecovery(&first, {Branch(kId), Branch(alone)}, 10'000), testing::IsEmpty());
   EXPECT_THAT(Read().found, testing::ElementsAre("a"));
   Recovery another(who().service, 0, {"a", "b"}, {});
-  Look(&another, {Branch(kId), Branch(alone)}, 15'000);
-  EXPECT_THAT(Look(&another, {Branch(kId), Branch(alone)}, 20'000), testing::SizeIs(2));
-  for (std::uint64_t now_ms = 30'000; now_ms <= 50'000; now_ms += 10'000) Look(&another, {}, now_ms);
+  RunRecovery(&another, {Branch(kId), Branch(alone)}, 15'000);
+  EXPECT_THAT(RunRecovery(&another, {Branch(kId), Branch(alone)}, 20'000), testing::SizeIs(2));
+  for (std::uint64_t now_ms = 30'000; now_ms <= 50'000; now_ms += 10'000) RunRecovery(&another, {}, now_ms);
   EXPECT_THAT(Read().missing, testing::ElementsAre("b"));
   EXPECT_THAT(another.reports().at("b").missing, testing::ElementsAre(kId));
   EXPECT_THAT(another.reports().at("a").missing, testing::IsEmpty());
@@ -313,8 +313,8 @@ TEST_F(RecoveryTest, EachAttemptHasItsOwnOutcome) {
   ASSERT_TRUE(Commit("d1", true, 2).result().ok());
   const BranchName name{who().service, kId, 2, "a"};
   Recovery recovery(who().service, 0, {"a"}, {});
-  Look(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 5'000);  // starts their timers
-  const std::vector<AskEnd> ends = Look(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 10'000);
+  RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 5'000);  // starts their timers
+  const std::vector<EndBranchRequest> ends = RunRecovery(&recovery, {{PostgresName(name), "", name}, Branch(kId)}, 10'000);
   ASSERT_EQ(ends.size(), 2);
   EXPECT_TRUE(ends[0].commit);
   EXPECT_FALSE(ends[1].commit);
@@ -324,8 +324,8 @@ TEST_F(RecoveryTest, UntilItsLimitATransactionIsItsPrograms) {
   ASSERT_TRUE(Start(kId).result().ok());
   ASSERT_TRUE(Commit().result().ok());
   Recovery recovery(who().service, 0, {"a"}, {});
-  EXPECT_THAT(Look(&recovery, {Branch(kId)}, 999), testing::IsEmpty());
-  EXPECT_THAT(Look(&recovery, {Branch(kId)}, 999 + 5'000), testing::SizeIs(1));
+  EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, 999), testing::IsEmpty());
+  EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, 999 + 5'000), testing::SizeIs(1));
 }
 
 TEST_F(RecoveryTest, LimitExpiresAfterItsDurationWhateverTheClockSkew) {
@@ -335,11 +335,11 @@ TEST_F(RecoveryTest, LimitExpiresAfterItsDurationWhateverTheClockSkew) {
     wall_ahead_ms = wall_ms;
     expired.clear();
     Recovery recovery(who().service, 0, {"a"}, {});
-    Look(&recovery, {Branch(kId)}, 0);
+    RunRecovery(&recovery, {Branch(kId)}, 0);
     EXPECT_EQ(recovery.due_ms(), 2'000);
-    Look(&recovery, {Branch(kId)}, 1'999);
+    RunRecovery(&recovery, {Branch(kId)}, 1'999);
     EXPECT_THAT(expired, testing::IsEmpty());
-    Look(&recovery, {Branch(kId)}, 2'000);
+    RunRecovery(&recovery, {Branch(kId)}, 2'000);
     EXPECT_THAT(expired, testing::Contains(kId));
   }
 }
@@ -364,13 +364,13 @@ TEST_F(RecoveryTest, UnknownDatabaseIsReportedUntilNoTransactionNamesIt) {
   ASSERT_TRUE(Commit().result().ok());
   Recovery recovery(who().service, 0, {"a"}, {.page = kPage});
   std::uint64_t now_ms = 0;
-  for (; now_ms < 15'000; now_ms += 5'000) Look(&recovery, {}, now_ms);
+  for (; now_ms < 15'000; now_ms += 5'000) RunRecovery(&recovery, {}, now_ms);
   for (; now_ms < 60'000; now_ms += 5'000) {
     ASSERT_THAT(recovery.reports().at("typo").problem, testing::HasSubstr(kId));
-    Look(&recovery, {}, now_ms);
+    RunRecovery(&recovery, {}, now_ms);
   }
   store.Run(Forget(Read()));
-  for (; now_ms < 90'000; now_ms += 5'000) Look(&recovery, {}, now_ms);
+  for (; now_ms < 90'000; now_ms += 5'000) RunRecovery(&recovery, {}, now_ms);
   EXPECT_THAT(recovery.reports(), testing::ElementsAre(testing::Key("a")));
 }
 
@@ -378,27 +378,27 @@ TEST_F(RecoveryTest, OperatorsOutcomeForAnUnknownTransactionIsKeptUntilEveryData
   ASSERT_TRUE(::quorate::txn::Run(&store, Decide(who(), {.id = kId, .why = "ann: x", .by_person = true})).adopted());
   Recovery recovery(who().service, 0, {"a"}, {});
   std::uint64_t now_ms = 0;
-  for (away = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) Look(&recovery, {}, now_ms);
+  for (away = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) RunRecovery(&recovery, {}, now_ms);
   EXPECT_EQ(Read().outcome, Outcome::kCommit);
   away = false;
-  for (int round = 0; round < 3; ++round) Look(&recovery, {}, now_ms += 5'000);
+  for (int round = 0; round < 3; ++round) RunRecovery(&recovery, {}, now_ms += 5'000);
   EXPECT_THAT(Behind(""), testing::IsEmpty());
 }
 
 TEST_F(RecoveryTest, OutcomesAreForgottenAsFastAsTheyCome) {
-  constexpr std::size_t kBetweenLooks = 5 * kPage;
+  constexpr std::size_t kDecisionsPerPoll = 5 * kPage;
   Recovery recovery(who().service, 0, {"a"}, {.interval_ms = 1'000, .retention_ms = 4'000, .page = kPage});
-  for (std::uint64_t look = 0; look < 20; ++look) {
-    const std::uint64_t now_ms = *MadeAtMs(kId) + look * 1'000;
-    for (std::size_t i = 0; i < kBetweenLooks; ++i) {
+  for (std::uint64_t poll = 0; poll < 20; ++poll) {
+    const std::uint64_t now_ms = *MadeAtMs(kId) + poll * 1'000;
+    for (std::size_t i = 0; i < kDecisionsPerPoll; ++i) {
       const std::string id = std::to_string(now_ms) + "-" + std::to_string(i);
       ASSERT_TRUE(Start(id, {"a"}).result().ok());
       ASSERT_TRUE(::quorate::txn::Run(&store, Decide(who(), {.id = id, .now_ms = now_ms})).result().ok());
     }
-    Look(&recovery, {}, now_ms);
+    RunRecovery(&recovery, {}, now_ms);
   }
-  EXPECT_GE(Behind("").size(), 4 * kBetweenLooks);
-  EXPECT_LE(Behind("").size(), 6 * kBetweenLooks);
+  EXPECT_GE(Behind("").size(), 4 * kDecisionsPerPoll);
+  EXPECT_LE(Behind("").size(), 6 * kDecisionsPerPoll);
 }
 
 TEST_F(RecoveryTest, AnOutcomeWaitsForADatabaseThatIsAwayForDays) {
@@ -406,26 +406,26 @@ TEST_F(RecoveryTest, AnOutcomeWaitsForADatabaseThatIsAwayForDays) {
   ASSERT_TRUE(Commit().result().ok());
   Recovery recovery(who().service, 0, {"a"}, {});
   std::uint64_t now_ms = 0;
-  for (away = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) Look(&recovery, {}, now_ms);
+  for (away = true; now_ms < 3 * RecoveryOptions().retention_ms; now_ms += 3'600'000) RunRecovery(&recovery, {}, now_ms);
   away = false;
-  EXPECT_THAT(Look(&recovery, {Branch(kId)}, now_ms), testing::ElementsAre(testing::Field(&AskEnd::commit, true)));
+  EXPECT_THAT(RunRecovery(&recovery, {Branch(kId)}, now_ms), testing::ElementsAre(testing::Field(&EndBranchRequest::commit, true)));
 }
 
 TEST_F(RecoveryTest, ADatabaseThatDoesNotAnswerHoldsUpNoOther) {
   Recovery recovery(who().service, 0, {"a", "b"}, {});
   std::uint64_t of_a = 0;
-  for (const Ask& ask : recovery.Next(0)) {
-    const auto* list = std::get_if<AskPrepared>(&ask.what);
-    if (list == nullptr) recovery.On(ask.ticket, std::vector<Entry>(), 0, 0);
-    if (list != nullptr && list->database == "a") of_a = ask.ticket;
-    if (list != nullptr && list->database == "b") recovery.On(ask.ticket, std::vector<Prepared>(), 0, 0);
+  for (const RecoveryRequest& request : recovery.Next(0)) {
+    const auto* list = std::get_if<ListPreparedRequest>(&request.what);
+    if (list == nullptr) recovery.On(request.ticket, std::vector<Entry>(), 0, 0);
+    if (list != nullptr && list->database == "a") of_a = request.ticket;
+    if (list != nullptr && list->database == "b") recovery.On(request.ticket, std::vector<Prepared>(), 0, 0);
   }
-  int looks_at_b = 0;
-  for (const Ask& ask : recovery.Next(60'000)) {
-    const auto* list = std::get_if<AskPrepared>(&ask.what);
-    looks_at_b += list != nullptr && list->database == "b";
+  int polls_of_b = 0;
+  for (const RecoveryRequest& request : recovery.Next(60'000)) {
+    const auto* list = std::get_if<ListPreparedRequest>(&request.what);
+    polls_of_b += list != nullptr && list->database == "b";
   }
-  EXPECT_EQ(looks_at_b, 1);
+  EXPECT_EQ(polls_of_b, 1);
   recovery.On(of_a, Status::Unavailable("connection refused"), 60'000, 60'000);
   EXPECT_EQ(recovery.reports().at("a").problem, "connection refused");
 }

@@ -47,42 +47,42 @@ struct RecoveryOptions {
 };
 
 // What is asked. `ticket` comes back with the answer.
-struct AskPrepared {
+struct ListPreparedRequest {
   std::string database;
 };
-struct AskEntries {  // all attempts of these
+struct ReadEntriesRequest {  // all attempts of these
   std::vector<std::string> ids;
 };
-struct AskOpen {};  // entries without an outcome, or with a person's that is not carried out everywhere
-struct AskOldest {  // the first `page` entries, of ids behind `after`
+struct ListOpenRequest {};  // entries without an outcome, or with a person's that is not carried out everywhere
+struct ListOldestRequest {  // the first `page` entries, of ids behind `after`
   std::string after;
 };
-struct AskExpire {  // to be aborted, because its limit is over
+struct ExpireEntryRequest {  // to be aborted, because its limit is over
   std::string id;
   std::uint32_t attempt = 1;
 };
-struct AskEnd {  // COMMIT PREPARED, XA ROLLBACK and their like
+struct EndBranchRequest {  // COMMIT PREPARED, XA ROLLBACK and their like
   std::string database;
   Prepared branch;
   bool commit = false;
 };
-struct AskNoteEnded {
+struct RecordEndedRequest {
   Entry entry;
 };
-struct AskClose {  // a person's outcome is carried out everywhere
+struct CloseEntryRequest {  // a person's outcome is carried out everywhere
   Entry entry;
 };
-struct AskForget {
+struct ForgetEntriesRequest {
   std::vector<Entry> entries;
 };
 using Question =
-    std::variant<AskPrepared, AskEntries, AskOpen, AskOldest, AskExpire, AskEnd, AskNoteEnded, AskClose, AskForget>;
-struct Ask {
+    std::variant<ListPreparedRequest, ReadEntriesRequest, ListOpenRequest, ListOldestRequest, ExpireEntryRequest, EndBranchRequest, RecordEndedRequest, CloseEntryRequest, ForgetEntriesRequest>;
+struct RecoveryRequest {
   std::uint64_t ticket = 0;
   Question what;
 };
 
-using Answer = std::variant<Status,                 // it could not be asked, or nobody knows what came of it
+using RecoveryResponse = std::variant<Status,                 // it could not be asked, or nobody knows what came of it
                             std::monostate,         // done
                             std::vector<Prepared>,  // of AskPrepared
                             std::vector<Entry>,     // of AskEntries, AskOpen, AskOldest
@@ -104,8 +104,8 @@ class Recovery {
   Recovery(std::string service, Revision restored, std::vector<std::string> databases, RecoveryOptions options);
 
   // What to ask now. Call it after each answer, and when due() has come.
-  std::vector<Ask> Next(std::uint64_t now_ms);
-  void On(std::uint64_t ticket, const Answer& answer, std::uint64_t now_ms, std::uint64_t wall_ms);
+  std::vector<RecoveryRequest> Next(std::uint64_t now_ms);
+  void On(std::uint64_t ticket, const RecoveryResponse& response, std::uint64_t now_ms, std::uint64_t wall_ms);
   std::uint64_t due_ms() const;                                  // when Next has something to ask without an answer
   void SetRestored(Revision restored) { restored_ = restored; }  // 0: a person has looked
 
@@ -116,11 +116,11 @@ class Recovery {
 
  private:
   // One look at a database: list, read what the ledger has on them, end them.
-  struct Look {
+  struct DatabasePoll {
     std::uint64_t due_ms = 0;
     bool in_flight = false;
     std::uint64_t began = 0;       // by count_, of the last whole list
-    std::uint64_t asked = 0;       // by count_, of the list that is under way
+    std::uint64_t requested_seq = 0;       // by count_, of the list that is under way
     std::vector<Prepared> listed;  // ours, of the last whole list
     std::size_t waiting = 0;       // branches that are being ended, and what they wait for
     std::uint64_t expiry_ms = 0;   // when the first limit of a listed branch expires
@@ -138,13 +138,13 @@ class Recovery {
   };
 
   void Put(Question what, std::string database = {}, Prepared branch = {});
-  void OnListed(const std::string& database, Look* look, const Answer& answer);
-  void OnKnown(const std::string& database, Look* look, const std::vector<Entry>& entries, std::uint64_t now_ms);
-  void Judge(const std::string& database, Look* look, const Prepared& branch, const Entry& entry, std::uint64_t now_ms);
-  void End(const std::string& database, Look* look, const Prepared& branch, const Entry& entry, bool commit);
-  void Release(const std::string& database, Look* look, std::uint64_t now_ms);
+  void OnListed(const std::string& database, DatabasePoll* poll, const RecoveryResponse& response);
+  void OnKnown(const std::string& database, DatabasePoll* poll, const std::vector<Entry>& entries, std::uint64_t now_ms);
+  void ResolveBranch(const std::string& database, DatabasePoll* poll, const Prepared& branch, const Entry& entry, std::uint64_t now_ms);
+  void End(const std::string& database, DatabasePoll* poll, const Prepared& branch, const Entry& entry, bool commit);
+  void Release(const std::string& database, DatabasePoll* poll, std::uint64_t now_ms);
   void OnOpen(const std::vector<Entry>& entries, std::uint64_t now_ms);
-  void FollowPerson(const Entry& entry, std::uint64_t now_ms);
+  void TrackOperatorDecision(const Entry& entry, std::uint64_t now_ms);
   bool LimitExpired(const Entry& entry, std::uint64_t now_ms, std::uint64_t* next_poll_ms);
   void OnAudit(const std::vector<Entry>& entries);
   void ReportUnknownDatabases(const Entry& entry);
@@ -158,11 +158,11 @@ class Recovery {
   RecoveryOptions options_;
   std::uint64_t count_ = 0;  // orders what is asked and answered
   std::uint64_t last_ticket_ = 0;
-  std::map<std::string, Look> looks_;
+  std::map<std::string, DatabasePoll> polls_;
   std::map<std::uint64_t, Pending> pending_;
-  std::vector<Ask> asks_;
+  std::vector<RecoveryRequest> requests_;
   std::vector<Candidate> candidates_;
-  std::uint64_t open_asked_ = 0;  // by count_
+  std::uint64_t open_requested_seq_ = 0;  // by count_
   // What people have decided: by count_, when it was first read (under ""), and since when a list of each database
   // lacks it.
   std::map<std::pair<std::string, std::uint32_t>, std::map<std::string, std::uint64_t>> people_;

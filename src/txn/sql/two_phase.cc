@@ -30,30 +30,30 @@ std::vector<StepRequest> TwoPhase::Next() {
   return std::exchange(orders_, {});
 }
 
-void TwoPhase::On(const StepRequest& request, Said said) {
+void TwoPhase::On(const StepRequest& request, StepResult result) {
   --waiting_;
-  if (request.step == Step::kBegin) return OnBegun(said == Said::kYes);
+  if (request.step == Step::kBegin) return OnBegun(result == StepResult::kYes);
   if (request.step == Step::kDecide || request.step == Step::kAbort) {
     if (QUORATE_BUG(txn_lost_decision_taken_for_abort)) {
       ++waiting_;
       return OnOutcome(request, Outcome::kAbort);
     }
-    return OnNoOutcome(request.step, said);
+    return OnNoOutcome(request.step, result);
   }
   Branch& branch = branches_.at(request.database);
   switch (request.step) {
     case Step::kWork:
-      branch = said == Said::kYes ? Branch::kWorked : Branch::kGone;
-      if (said != Said::kYes) {
+      branch = result == StepResult::kYes ? Branch::kWorked : Branch::kGone;
+      if (result != StepResult::kYes) {
         Put(Step::kRollBack, request.database);
         Fail();
       }
       break;
     case Step::kPrepare:
       // Without an answer it may be prepared, now or later: only the ledger's word ends it.
-      branch = said == Said::kYes || said == Said::kUnknown ? Branch::kPrepared : Branch::kGone;
-      if (said == Said::kNo) Put(Step::kRollBack, request.database);  // its session may be somebody's who goes on
-      if (said == Said::kNo || (said == Said::kUnknown && !QUORATE_BUG(txn_no_answer_taken_for_a_yes))) Fail();
+      branch = result == StepResult::kYes || result == StepResult::kUnknown ? Branch::kPrepared : Branch::kGone;
+      if (result == StepResult::kNo) Put(Step::kRollBack, request.database);  // its session may be somebody's who goes on
+      if (result == StepResult::kNo || (result == StepResult::kUnknown && !QUORATE_BUG(txn_no_answer_taken_for_a_yes))) Fail();
       break;
     default:
       return;  // an end that failed is recovery's
@@ -72,11 +72,11 @@ void TwoPhase::OnBegun(bool begun) {
   GoOn();
 }
 
-void TwoPhase::OnNoOutcome(Step asked, Said said) {
-  if (said == Said::kNo) {
-    if (asked == Step::kDecide) Put(Step::kAbort);
+void TwoPhase::OnNoOutcome(Step step, StepResult result) {
+  if (result == StepResult::kNo) {
+    if (step == Step::kDecide) Put(Step::kAbort);
   } else if (!given_up_) {
-    Put(asked);
+    Put(step);
   }
 }
 

@@ -32,7 +32,7 @@ enum class Step : std::uint8_t {
   kCommit,    // a database: what is prepared
   kRollBack,  // a database: whatever there is
 };
-enum class Said : std::uint8_t {
+enum class StepResult : std::uint8_t {
   kYes,
   kNo,        // of kDecide and kAbort: the ledger refuses, whoever asks
   kOnlyRead,  // of kPrepare: there is nothing to end
@@ -50,7 +50,7 @@ class TwoPhase {
   explicit TwoPhase(const std::vector<std::string>& databases, bool named = false);
 
   std::vector<StepRequest> Next();  // what to do now; each is answered once
-  void On(const StepRequest& request, Said said);
+  void On(const StepRequest& request, StepResult result);
   // Of kDecide and kAbort: what the ledger holds.
   void OnOutcome(const StepRequest& request, Outcome outcome);
   // Nobody is to wait any longer: what is not decided is to be aborted, and a lost answer stays unknown.
@@ -66,7 +66,7 @@ class TwoPhase {
   void Put(Step step, const std::string& database = {});
   void Work();
   void OnBegun(bool begun);
-  void OnNoOutcome(Step asked, Said said);
+  void OnNoOutcome(Step step, StepResult result);
   void Fail();
   void GoOn();
   void EndAll(bool commit);

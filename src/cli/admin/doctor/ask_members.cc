@@ -19,23 +19,23 @@ Reply FetchHealthReports(const std::string& url, bool named, ConnectionArguments
   how.space.clear();
   const Result<std::vector<client::Endpoint>> endpoints = Endpoints(how);
   if (!endpoints.ok()) return {url, named, Kind::kSilence, endpoints.status().message()};
-  const Result<std::string> answer = HttpGet(endpoints->front(), "/vitals", how.timeout_seconds);
-  if (!answer.ok()) {
-    const bool tls = answer.status().code() == StatusCode::kUnauthenticated;
-    return {url, named, tls ? Kind::kTls : Kind::kSilence, answer.status().message()};
+  const Result<std::string> response = HttpGet(endpoints->front(), "/vitals", how.timeout_seconds);
+  if (!response.ok()) {
+    const bool tls = response.status().code() == StatusCode::kUnauthenticated;
+    return {url, named, tls ? Kind::kTls : Kind::kSilence, response.status().message()};
   }
-  const std::string_view body = HttpBody(*answer);
+  const std::string_view body = HttpBody(*response);
   if (auto reports = health::DecodeHealthReports(body)) return {url, named, Kind::kHealthReport, "", *std::move(reports)};
   const std::string words(body.substr(0, kQuotedMax));
-  if (answer->starts_with("HTTP/1.1 503")) return {url, named, Kind::kStarting, words};
-  if (answer->starts_with("HTTP/1.1 421")) return {url, named, Kind::kStranger, words};  // --host-whitelist
+  if (response->starts_with("HTTP/1.1 503")) return {url, named, Kind::kStarting, words};
+  if (response->starts_with("HTTP/1.1 421")) return {url, named, Kind::kStranger, words};  // --host-whitelist
   if (words.find("HTTPS") != std::string::npos || words.find("TLS") != std::string::npos)
     return {url, named, Kind::kTls, words};
-  return {url, named, Kind::kStranger, answer->substr(0, std::min(answer->find('\r'), kQuotedMax))};
+  return {url, named, Kind::kStranger, response->substr(0, std::min(response->find('\r'), kQuotedMax))};
 }
 
 // The client addresses of the members that have not answered for themselves.
-std::set<std::string> NotYetHeard(const std::vector<Reply>& replies) {
+std::set<std::string> UrlsOfUnprobedMembers(const std::vector<Reply>& replies) {
   std::set<ReplicaId> answered;
   for (const Reply& reply : replies) {
     if (!reply.reports.empty()) answered.insert(reply.reports.front().id);
@@ -53,27 +53,27 @@ std::set<std::string> NotYetHeard(const std::vector<Reply>& replies) {
 
 }  // namespace
 
-std::vector<Reply> AskMembers(const std::vector<std::string>& named, const std::vector<std::string>& own,
+std::vector<Reply> ProbeMembers(const std::vector<std::string>& named, const std::vector<std::string>& own,
                               const ConnectionArguments& how) {
-  std::set<std::string> asked;
+  std::set<std::string> probed_urls;
   std::vector<std::future<Reply>> open;
   std::vector<Reply> replies;
-  const auto ask = [&](const std::string& url, bool by_user) {
-    if (asked.size() == kAddressesMax || !asked.insert(url).second) return;
+  const auto start_probe = [&](const std::string& url, bool by_user) {
+    if (probed_urls.size() == kAddressesMax || !probed_urls.insert(url).second) return;
     open.push_back(std::async(std::launch::async, FetchHealthReports, url, by_user, how));
   };
   const auto collect = [&] {
     for (std::future<Reply>& reply : std::exchange(open, {})) replies.push_back(reply.get());
   };
-  for (const std::string& url : named) ask(url, true);
-  for (const std::string& url : own) ask(url, false);
+  for (const std::string& url : named) start_probe(url, true);
+  for (const std::string& url : own) start_probe(url, false);
   collect();
-  for (const std::string& url : NotYetHeard(replies)) ask(url, false);
+  for (const std::string& url : UrlsOfUnprobedMembers(replies)) start_probe(url, false);
   collect();
   return replies;
 }
 
-void AskAtUsualPorts(const LocalMember& local, const ConnectionArguments& how, std::vector<Reply>* replies) {
+void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& how, std::vector<Reply>* replies) {
   const Result<std::vector<client::Endpoint>> standard = Endpoints(how);
   if (!standard.ok()) return;
   std::vector<std::string> urls;
@@ -84,7 +84,7 @@ void AskAtUsualPorts(const LocalMember& local, const ConnectionArguments& how, s
     if (member.id == local.report.id) urls.push_back(usual.Url());
     if (peer.ok()) urls.push_back(client::Endpoint{peer->front().host, usual.port, usual.tls}.Url());
   }
-  for (Reply& reply : AskMembers({}, urls, how)) {
+  for (Reply& reply : ProbeMembers({}, urls, how)) {
     const bool ours = reply.reports.empty() ? reply.kind != Reply::Kind::kStranger
                                            : reply.reports.front().cluster == local.report.cluster;
     const bool known =

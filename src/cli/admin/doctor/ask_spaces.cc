@@ -20,7 +20,7 @@ Result<v1::ListSpacesResponse> SpacesAt(const ConnectionArguments& how) {
 
 }  // namespace
 
-Result<health::Findings> AskAboutSpaces(const Facts& facts, ConnectionArguments how) {
+Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments how) {
   const std::string only = std::exchange(how.space, {});
   // Who hears the most knows the most.
   const Reply* best = nullptr;

@@ -34,8 +34,8 @@ struct DoctorArguments {
 // The settings of this machine's member, as `quorate serve` would read them; nothing where there is no file.
 Result<std::optional<server::ServeConfig>> OwnSettings(const DoctorArguments& arguments) {
   std::string file = arguments.config_file;
-  const bool told = arguments.endpoints_named || !arguments.data_dir.empty() || !file.empty();
-  if (!told && ::access(kPackagedConfig, R_OK) == 0) file = kPackagedConfig;
+  const bool target_given = arguments.endpoints_named || !arguments.data_dir.empty() || !file.empty();
+  if (!target_given && ::access(kPackagedConfig, R_OK) == 0) file = kPackagedConfig;
   if (file.empty()) return std::optional<server::ServeConfig>();
   Settings settings;
   RETURN_IF_ERROR(FillSettings(file, &settings));
@@ -50,21 +50,21 @@ std::vector<std::string> OwnUrls(const server::ServeConfig& config) {
   return {server::ClientAddress{config.listen_admin}.ToUrl()};
 }
 
-bool AnyAnswers(const std::vector<Reply>& replies) {
+bool AnyMemberResponded(const std::vector<Reply>& replies) {
   return std::any_of(replies.begin(), replies.end(), [](const Reply& reply) { return !reply.reports.empty(); });
 }
 
-void LookAtMachine(const DoctorArguments& arguments, const std::optional<server::ServeConfig>& config, Facts* facts) {
+void InspectLocalMember(const DoctorArguments& arguments, const std::optional<server::ServeConfig>& config, Facts* facts) {
   LocalMember local = ReadDataDirectory(arguments.data_dir.empty() ? config->data_dir : arguments.data_dir);
-  if (!arguments.endpoints_named && !AnyAnswers(facts->replies))
-    AskAtUsualPorts(local, arguments.connection, &facts->replies);
-  const bool answered = AnyAnswers(facts->replies);
+  if (!arguments.endpoints_named && !AnyMemberResponded(facts->replies))
+    ProbeDefaultClientPorts(local, arguments.connection, &facts->replies);
+  const bool answered = AnyMemberResponded(facts->replies);
   // Who is not root need not be, while the member speaks for itself.
   if (answered && arguments.data_dir.empty() && local.state == LocalMember::State::kUnreadable) return;
   if (!answered) KnockAtPeers(arguments.connection.timeout_seconds, &local);
   health::CertificateSurvey survey;
   if (config) survey.AddMember(config->etcd_tls, config->peer_tls);
-  local.report.certificates = survey.Look();
+  local.report.certificates = survey.Scan();
   local.report.wall_ms = facts->wall_ms;
   facts->local = std::move(local);
 }
@@ -83,15 +83,15 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
 
   Facts facts;
   facts.wall_ms = env::PosixClock().WallNs() / 1'000'000;
-  facts.replies = AskMembers(named, config ? OwnUrls(*config) : std::vector<std::string>(), arguments.connection);
+  facts.replies = ProbeMembers(named, config ? OwnUrls(*config) : std::vector<std::string>(), arguments.connection);
   if (const auto& tls = endpoints->front().tls) {
     health::CertificateSurvey survey;
     survey.Add(tls->options(), "--cert", "--cacert");
-    facts.certificates = survey.Look();
+    facts.certificates = survey.Scan();
   }
-  if (on_machine) LookAtMachine(arguments, config, &facts);
+  if (on_machine) InspectLocalMember(arguments, config, &facts);
   if (!arguments.backups.empty()) facts.backups = ReadBackupFolder(arguments.backups, facts.wall_ms);
-  Result<health::Findings> spaces = AskAboutSpaces(facts, arguments.connection);
+  Result<health::Findings> spaces = DiagnoseSpaces(facts, arguments.connection);
   if (!spaces.ok()) return spaces.status();
   facts.spaces = *std::move(spaces);
   if (arguments.connection.space.empty()) return facts;
@@ -116,7 +116,7 @@ int RunDoctor(const DoctorArguments& arguments) {
   for (const std::string_view check : SplitList(arguments.ignore)) {
     if (std::find(checks.begin(), checks.end(), check) == checks.end()) {
       return FailToRun(
-          "doctor", health::Say("--ignore: there is no check \"", check, "\"; there are ", health::SayNames(checks)));
+          "doctor", health::Concat("--ignore: there is no check \"", check, "\"; there are ", health::FormatNames(checks)));
     }
     standards.ignored.emplace_back(check);
   }
@@ -126,7 +126,7 @@ int RunDoctor(const DoctorArguments& arguments) {
     facts = GatherFacts(arguments);
   }
   if (!facts.ok()) return FailToRun("doctor", facts.status().message());
-  const Opinion opinion = Judge(*facts, standards);
+  const Opinion opinion = DiagnoseFacts(*facts, standards);
   std::fputs((arguments.connection.json ? AsJsonLine(opinion) : ForPeople(opinion)).c_str(), stdout);
   return opinion.findings.empty() ? kExitGood : static_cast<int>(opinion.findings.front().severity);
 }

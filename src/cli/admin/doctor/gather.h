@@ -15,11 +15,11 @@ namespace quorate::cli::doctor {
 
 // ask_members.cc: asks `named` and `own` (URLs; the second of this machine's member), then whom their answers name.
 // `how` has the files for TLS and the time limit of each of the two rounds.
-std::vector<Reply> AskMembers(const std::vector<std::string>& named, const std::vector<std::string>& own,
+std::vector<Reply> ProbeMembers(const std::vector<std::string>& named, const std::vector<std::string>& own,
                               const ConnectionArguments& how);
 // A directory knows only peer addresses; clients are mostly served one port below. What is not of its cluster is left
 // out.
-void AskAtUsualPorts(const LocalMember& local, const ConnectionArguments& how, std::vector<Reply>* replies);
+void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments& how, std::vector<Reply>* replies);
 // Where something listens on the others' peer ports.
 void KnockAtPeers(double seconds, LocalMember* local);
 
@@ -28,6 +28,6 @@ LocalMember ReadDataDirectory(const std::string& path);
 BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms);
 
 // What is wrong with the fleet's spaces, or with the one that `how` names.
-Result<health::Findings> AskAboutSpaces(const Facts& facts, ConnectionArguments how);
+Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments how);
 
 }  // namespace quorate::cli::doctor

@@ -15,7 +15,7 @@ using health::Finding;
 using health::Findings;
 using health::ClusterHealth;
 using health::Remedy;
-using health::Say;
+using health::Concat;
 using health::Severity;
 using health::ShellWord;
 
@@ -30,16 +30,16 @@ std::optional<ClusterHealth> BuildClusterView(const std::vector<Reply>& replies)
   std::map<ReplicaId, health::HealthReport> newest;
   for (const Reply& reply : replies) {
     if (reply.reports.empty() || reply.reports.front().cluster != first->cluster) continue;
-    for (const health::HealthReport& told : reply.reports) newest.emplace(told.id, told);
+    for (const health::HealthReport& relayed : reply.reports) newest.emplace(relayed.id, relayed);
     health::HealthReport own = reply.reports.front();
     // A client port withholds paths, addresses and the names of spaces. An admin port may have reported them already.
     if (own.data_dir.empty()) own.access = newest[own.id].access;
     newest[own.id] = own;
   }
-  std::vector<health::HealthReport> heard;
-  heard.reserve(newest.size());
-  for (auto& [id, report] : newest) heard.push_back(std::move(report));
-  return ClusterHealth(std::move(heard));
+  std::vector<health::HealthReport> reports;
+  reports.reserve(newest.size());
+  for (auto& [id, report] : newest) reports.push_back(std::move(report));
+  return ClusterHealth(std::move(reports));
 }
 
 std::vector<Remedy> TlsRemedies(const Reply& reply) {
@@ -49,14 +49,14 @@ std::vector<Remedy> TlsRemedies(const Reply& reply) {
             use_admin_port};
   }
   return {{"Name the CA, and a valid certificate if members ask for one (docs/troubleshoot.md)",
-           Say("quorate doctor --endpoints ", ShellWord("https" + reply.url.substr(reply.url.find(':'))),
+           Concat("quorate doctor --endpoints ", ShellWord("https" + reply.url.substr(reply.url.find(':'))),
                " --cacert FILE --cert FILE --key FILE")},
           use_admin_port};
 }
 
 Finding Unanswered(const Reply& reply, Severity severity) {
   const auto found = [&](const char* what, std::vector<Remedy> fixes) {
-    return Finding{severity, Check::kUnreachable, "", Say(reply.url, what, reply.why), std::move(fixes)};
+    return Finding{severity, Check::kUnreachable, "", Concat(reply.url, what, reply.why), std::move(fixes)};
   };
   switch (reply.kind) {
     case Reply::Kind::kTls:
@@ -80,7 +80,7 @@ void WithdrawRecovery(Findings* findings) {
   }
 }
 
-void JudgeReply(const Reply& reply, const ClusterHealth& view, Findings* out) {
+void DiagnoseProbe(const Reply& reply, const ClusterHealth& view, Findings* out) {
   if (!reply.reports.empty()) {
     const health::HealthReport& other = reply.reports.front();
     if (other.cluster == view.best().cluster) return;
@@ -88,10 +88,10 @@ void JudgeReply(const Reply& reply, const ClusterHealth& view, Findings* out) {
         {Severity::kCritical,
          Check::kClusters,
          other.name,
-         Say(other.name, " at ", reply.url, " is of cluster ", Hex(other.cluster.value), ", ", view.best().name,
+         Concat(other.name, " at ", reply.url, " is of cluster ", Hex(other.cluster.value), ", ", view.best().name,
              " of ", Hex(view.best().cluster.value), ": clients that use both see different data"),
          {{"If it was left behind by a recovery or a restore: stop it, move its directory away, and add it anew",
-           Say("quorate member add ", ShellWord(other.name), " --peer HOST:PORT")},
+           Concat("quorate member add ", ShellWord(other.name), " --peer HOST:PORT")},
           {"Else correct the endpoints"}}});
   }
   const std::vector<health::MemberStatus>& members = view.best().members;
@@ -112,26 +112,26 @@ Finding FromPeerPorts(const LocalMember& local) {
   for (const health::MemberStatus& member : local.report.members) {
     if (member.id == local.report.id) continue;
     (member.reached ? there : silent)
-        .push_back(Say(member.name, " (", member.peer_url, member.reached ? "" : ": ", member.problem, ")"));
+        .push_back(Concat(member.name, " (", member.peer_url, member.reached ? "" : ": ", member.problem, ")"));
   }
-  const Remedy ask{"Ask at their client or admin ports",
-                   Say("quorate doctor --endpoints HOST:PORT --data-dir ", ShellWord(local.report.data_dir))};
+  const Remedy query_members{"Ask at their client or admin ports",
+                   Concat("quorate doctor --endpoints HOST:PORT --data-dir ", ShellWord(local.report.data_dir))};
   if (2 * silent.size() < local.report.members.size()) {
     if (local.runs) there.insert(there.begin(), local.report.name);
     return {Severity::kCritical,
             Check::kUnreachable,
             "",
-            Say("members run, but none could be asked: ", health::SayNames(there)),
-            {ask}};
+            Concat("members run, but none could be asked: ", health::FormatNames(there)),
+            {query_members}};
   }
   Finding found{Severity::kCritical,
                 Check::kQuorum,
                 "",
-                Say("no quorum from here: nothing answers on the peer ports of ", health::SayNames(silent)),
+                Concat("no quorum from here: nothing answers on the peer ports of ", health::FormatNames(silent)),
                 {{"Start them, or mend the network: the cluster then goes on by itself, and nothing is lost"}}};
   if (local.state == LocalMember::State::kWhole) {
     found.fixes.push_back(health::RecoverRemedy(
-        Say("Only if they are lost for good: keep ", local.report.name, " stopped"), local.report.data_dir));
+        Concat("Only if they are lost for good: keep ", local.report.name, " stopped"), local.report.data_dir));
   }
   return found;
 }
@@ -147,45 +147,45 @@ std::optional<Finding> OfDirectory(const LocalMember& local, const std::optional
       health::ReplaceRemedy("If its data is lost and the others have a majority", own.id ? own.name : "");
   switch (local.state) {
     case LocalMember::State::kUnreadable:
-      return found(Say(own.data_dir, " cannot be read: ", local.why), {{"Ask as root, or as the member's user"}});
+      return found(Concat(own.data_dir, " cannot be read: ", local.why), {{"Ask as root, or as the member's user"}});
     case LocalMember::State::kEmpty:
-      return found(Say("there is no member's data in ", own.data_dir),
+      return found(Concat("there is no member's data in ", own.data_dir),
                    {{"Check the path, and that its disk is mounted"}, replace});
     case LocalMember::State::kDamaged:
       return found(
-          Say(own.data_dir, " is damaged: ", local.why),
+          Concat(own.data_dir, " is damaged: ", local.why),
           {replace, {"Else restore a backup (docs/operate.md); try it first", "quorate snapshot verify FILE"}});
     case LocalMember::State::kRolledBack:
-      return found(Say(own.data_dir, " was an older copy of the member's disk, and is set aside"),
-                   {{Say(local.runs ? "Leave it running" : "Start it",
+      return found(Concat(own.data_dir, " was an older copy of the member's disk, and is set aside"),
+                   {{Concat(local.runs ? "Leave it running" : "Start it",
                          ": it joins anew by itself as soon as the others have a majority")}});
     case LocalMember::State::kWhole:
       break;
   }
   if (view && own.cluster && own.cluster != view->best().cluster) {
     return found(
-        Say(own.data_dir, " is of cluster ", Hex(own.cluster.value), ", those who answer of ",
+        Concat(own.data_dir, " is of cluster ", Hex(own.cluster.value), ", those who answer of ",
             Hex(view->best().cluster.value)),
         {{"Correct --endpoints. Or, after a recovery or a restore, move the directory away and add the member anew",
-          Say("quorate member add ", ShellWord(own.name), " --peer HOST:PORT")}});
+          Concat("quorate member add ", ShellWord(own.name), " --peer HOST:PORT")}});
   }
   if (led && own.id && view->best().FindMember(own.id) == nullptr) {
-    return found(Say(own.data_dir, " is of a member that was removed or replaced"),
+    return found(Concat(own.data_dir, " is of a member that was removed or replaced"),
                  {{"Move it away; a new member starts with an empty directory"}});
   }
   if (local.runs) return std::nullopt;
   if (!local.foreign_file.empty()) {
     return found(
-        Say(own.name, " does not run, and ", local.foreign_file, " is root's: somebody has started it as root"),
+        Concat(own.name, " does not run, and ", local.foreign_file, " is root's: somebody has started it as root"),
         {{"Give the files back, then start it",
-          Say("chown -R --reference ", ShellWord(own.data_dir), " ", ShellWord(own.data_dir))}});
+          Concat("chown -R --reference ", ShellWord(own.data_dir), " ", ShellWord(own.data_dir))}});
   }
-  return found(Say(own.name, " does not run: no process uses ", own.data_dir),
+  return found(Concat(own.name, " does not run: no process uses ", own.data_dir),
                {{"Start it as before; as a service", "systemctl start quorate"},
                 {"If it ends again, its last lines say why (docs/troubleshoot.md)", "journalctl -u quorate -n 20"}});
 }
 
-void JudgeLocal(const LocalMember& local, const std::optional<ClusterHealth>& view, Findings* out) {
+void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHealth>& view, Findings* out) {
   if (std::optional<Finding> found = OfDirectory(local, view)) {
     // The others' advice is to come here and ask.
     std::erase_if(*out,
@@ -196,42 +196,42 @@ void JudgeLocal(const LocalMember& local, const std::optional<ClusterHealth>& vi
   if (!view && local.report.members.size() > (local.runs ? 0 : 1)) out->push_back(FromPeerPorts(local));
 }
 
-void JudgeBackups(const BackupFolder& folder, std::int64_t age_max, Findings* out) {
+void DiagnoseBackups(const BackupFolder& folder, std::int64_t age_max, Findings* out) {
   std::erase_if(*out,
                 [](const Finding& one) { return one.check == Check::kBackup; });  // files count for more than memory
   if (folder.newest.empty()) {
     out->push_back({Severity::kWarning,
                     Check::kBackup,
                     "",
-                    Say("there is no backup in ", folder.path, folder.error.empty() ? "" : ": ", folder.error),
+                    Concat("there is no backup in ", folder.path, folder.error.empty() ? "" : ": ", folder.error),
                     {health::BackupRemedy(folder.path)}});
   } else if (folder.age_seconds > age_max) {
     out->push_back(
         {Severity::kWarning,
          Check::kBackup,
          "",
-         Say("the newest backup in ", folder.path, " is ", health::SaySeconds(folder.age_seconds), " old"),
+         Concat("the newest backup in ", folder.path, " is ", health::FormatSeconds(folder.age_seconds), " old"),
          {health::BackupRemedy(folder.path),
-          {"See that this one can be restored", Say("quorate snapshot verify ", ShellWord(folder.newest))}}});
+          {"See that this one can be restored", Concat("quorate snapshot verify ", ShellWord(folder.newest))}}});
   }
 }
 
 }  // namespace
 
-Opinion Judge(const Facts& facts, const Standards& standards) {
+Opinion DiagnoseFacts(const Facts& facts, const Standards& standards) {
   const std::optional<ClusterHealth> view = BuildClusterView(facts.replies);
   Opinion opinion{"no member could be asked", {}};
   if (view) opinion = {view->Summary(), health::Diagnose(*view, standards.backup_age_seconds)};
   Findings& findings = opinion.findings;
   for (const Reply& reply : facts.replies) {
     if (view) {
-      JudgeReply(reply, *view, &findings);
+      DiagnoseProbe(reply, *view, &findings);
     } else if (reply.named || reply.kind != Reply::Kind::kSilence) {
       findings.push_back(Unanswered(reply, Severity::kCritical));
     }
   }
-  if (facts.local) JudgeLocal(*facts.local, view, &findings);
-  if (facts.backups) JudgeBackups(*facts.backups, standards.backup_age_seconds, &findings);
+  if (facts.local) DiagnoseLocalMember(*facts.local, view, &findings);
+  if (facts.backups) DiagnoseBackups(*facts.backups, standards.backup_age_seconds, &findings);
   findings.insert(findings.end(), facts.spaces.begin(), facts.spaces.end());
   health::HealthReport self;
   self.name = "this command";

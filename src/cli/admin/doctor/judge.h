@@ -23,6 +23,6 @@ struct Opinion {
   health::Findings findings;  // worst first
 };
 
-Opinion Judge(const Facts& facts, const Standards& standards);
+Opinion DiagnoseFacts(const Facts& facts, const Standards& standards);
 
 }  // namespace quorate::cli::doctor

@@ -10,19 +10,19 @@ namespace {
 
 struct DoctorTest : ::testing::Test {
   DoctorTest() { facts.replies = {{"http://n1:2379", true, Reply::Kind::kHealthReport, "", health::HealthyMembers(3)}}; }
-  std::vector<health::HealthReport>& Told() { return facts.replies[0].reports; }
+  std::vector<health::HealthReport>& Reports() { return facts.replies[0].reports; }
   void LeaveOnly(std::size_t count) {
-    SplitAfter(count, &Told());
-    Told().resize(count);
+    SplitAfter(count, &Reports());
+    Reports().resize(count);
   }
-  std::string Found(const Standards& standards = {}) const { return Headings(Judge(facts, standards).findings); }
-  std::string Advised(std::size_t at = 0) const { return CommandsOf(Judge(facts, {}).findings.at(at)); }
+  std::string Found(const Standards& standards = {}) const { return Headings(DiagnoseFacts(facts, standards).findings); }
+  std::string Advised(std::size_t at = 0) const { return CommandsOf(DiagnoseFacts(facts, {}).findings.at(at)); }
   Facts facts;
 };
 
 TEST_F(DoctorTest, NothingWrongIsOneLineAlsoThroughATunnel) {
   facts.replies.push_back({"http://n2:2379"});
-  EXPECT_EQ(ForPeople(Judge(facts, {})), "well: n1 leads, 3 of 3 members are up\n");
+  EXPECT_EQ(ForPeople(DiagnoseFacts(facts, {})), "well: n1 leads, 3 of 3 members are up\n");
   facts.replies[1].named = true;
   EXPECT_EQ(Found(), "warning unreachable");
 }
@@ -41,7 +41,7 @@ TEST_F(DoctorTest, AMemberThatIsDownIsToldOfOnce) {
 TEST_F(DoctorTest, WhoFailsInTlsIsNotLost) {
   LeaveOnly(1);
   EXPECT_EQ(Advised(), "quorate recover --data-dir /data/n1;");
-  facts.replies.push_back({Told()[0].members[1].client_url, false, Reply::Kind::kTls});
+  facts.replies.push_back({Reports()[0].members[1].client_url, false, Reply::Kind::kTls});
   EXPECT_EQ(Advised(), "");
 }
 
@@ -53,7 +53,7 @@ TEST_F(DoctorTest, WhoWasLeftBehindByARecoveryIsNotRecoveredToo) {
 }
 
 TEST_F(DoctorTest, WithoutAnAnswerThePeerPortsSayWhoIsThere) {
-  facts.local.emplace().report = Told()[0];
+  facts.local.emplace().report = Reports()[0];
   facts.replies = {{"http://n1:2379"}};
   facts.local->report.members[1].reached = false;
   EXPECT_EQ(Found(), "critical directory n1, critical unreachable");
@@ -67,9 +67,9 @@ TEST_F(DoctorTest, WhatIsCriticalCannotBeIgnored) {
 }
 
 TEST_F(DoctorTest, WhatAMemberSaysStaysText) {
-  Told()[0].name = "\x1b[2J\xff";
-  Told()[0].sync_waits_ms = 9'000;
-  const Opinion opinion = Judge(facts, {});
+  Reports()[0].name = "\x1b[2J\xff";
+  Reports()[0].sync_waits_ms = 9'000;
+  const Opinion opinion = DiagnoseFacts(facts, {});
   ASSERT_EQ(opinion.findings.size(), 1u);
   EXPECT_EQ((ForPeople(opinion) + AsJsonLine(opinion)).find_first_of("\x1b\xff"), std::string::npos);
 }

@@ -9,15 +9,15 @@
 namespace quorate::cli::doctor {
 
 std::string ForPeople(const Opinion& opinion) {
-  using health::Say;
-  std::string text = Say(VerdictOf(opinion.findings), ": ", Printable(opinion.summary), "\n");
+  using health::Concat;
+  std::string text = Concat(VerdictOf(opinion.findings), ": ", Printable(opinion.summary), "\n");
   for (const health::Finding& finding : opinion.findings) {
     text +=
-        Say("\n", SeverityName(finding.severity), " [", CheckName(finding.check), "] ", Printable(finding.what), "\n");
-    for (const std::string& detail : finding.details) text += Say("  - ", Printable(detail), "\n");
+        Concat("\n", SeverityName(finding.severity), " [", CheckName(finding.check), "] ", Printable(finding.what), "\n");
+    for (const std::string& detail : finding.details) text += Concat("  - ", Printable(detail), "\n");
     for (const health::Remedy& remedy : finding.fixes) {
-      text += Say("  ", Printable(remedy.text), remedy.command.empty() ? ".\n" : ":\n");
-      if (!remedy.command.empty()) text += Say("    ", AsTyped(Printable(remedy.command)), "\n");
+      text += Concat("  ", Printable(remedy.text), remedy.command.empty() ? ".\n" : ":\n");
+      if (!remedy.command.empty()) text += Concat("    ", AsTyped(Printable(remedy.command)), "\n");
     }
   }
   return text;

@@ -35,9 +35,9 @@ std::vector<std::string> FilesLike(const std::string& folder, std::string_view p
 int RemoveOldBackups(const BackupPlan& plan, const std::string& newest) {
   std::vector<std::string> old = BackupsIn(plan.folder);
   old.erase(std::upper_bound(old.begin(), old.end(), newest), old.end());
-  if (plan.keep == 0 || old.size() <= plan.keep) return kExitGood;
-  const std::string oldest_kept = old[old.size() - plan.keep];
-  old.resize(old.size() - plan.keep);
+  if (plan.keep_count == 0 || old.size() <= plan.keep_count) return kExitGood;
+  const std::string oldest_kept = old[old.size() - plan.keep_count];
+  old.resize(old.size() - plan.keep_count);
   for (const std::string& part : FilesLike(plan.folder, std::string(kBackupName) + ".part")) {
     if (part < oldest_kept) old.push_back(part);  // of a run that was killed
   }

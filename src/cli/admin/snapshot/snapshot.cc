@@ -110,7 +110,7 @@ std::optional<int> SaveOneTo(const std::string& path, client::EtcdClient& client
   });
   if (too_little()) return std::nullopt;
   if (status.ok()) status = saved.Finish();
-  if (status.ok()) status = file.Keep();
+  if (status.ok()) status = file.Commit();
   if (!status.ok()) return Fail("snapshot save", status);
   if (!others.empty()) {
     std::ranges::sort(others);
@@ -298,7 +298,7 @@ Status SaveEtcdSnapshot(client::EtcdClient& client, const std::string& path) {
   const auto saved = server::etcd_file::EtcdFileReader::Open(path + ".part");
   RETURN_IF_ERROR(saved.status());
   if ((*saved)->digest().empty()) return Status::DataLoss("what arrived has no SHA-256 at its end");
-  return file.Keep();
+  return file.Commit();
 }
 
 Result<SnapshotSummary> Summarize(const std::string& path) {
@@ -322,7 +322,7 @@ void AddSnapshot(CLI::App& app, Action* action) {
   save->add_option("--every", saving->plan.every_seconds, "go on, and save one this often: 1h")
       ->check(CLI::Range(1, 366 * 86'400))
       ->needs(to);
-  save->add_option("--keep", saving->plan.keep, "remove all but the newest so many (default: remove none)")
+  save->add_option("--keep", saving->plan.keep_count, "remove all but the newest so many (default: remove none)")
       ->check(CLI::Range(1, 1'000'000))
       ->needs(to);
   CLI::Option* all = save->add_flag("--all-spaces", saving->all_spaces, "every space, as of one time, in one file");

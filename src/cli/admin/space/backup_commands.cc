@@ -68,7 +68,7 @@ class BackupCommand {
 
   Status Save() {
     const Result<v1::BackupParts> parts = SaveTo(arguments_.file);
-    return parts.ok() ? spaces_.Show(*parts, "Space " + arguments_.name + " saved in " + arguments_.file + "\n")
+    return parts.ok() ? spaces_.Print(*parts, "Space " + arguments_.name + " saved in " + arguments_.file + "\n")
                       : parts.status();
   }
 
@@ -123,7 +123,7 @@ class BackupCommand {
     if (!best)
       return Status::FailedPrecondition("no copy of it answers: restore a backup (quorate space restore --replace)");
     std::fputs("May be missing: what the lost copies acknowledged after that.\n", stderr);
-    if (arguments_.dry_run) return spaces_.Show(*space, "Nothing was changed.\n");
+    if (arguments_.dry_run) return spaces_.Print(*space, "Nothing was changed.\n");
     const Result<v1::SpaceInfo> now = spaces_.Describe(arguments_.name);
     RETURN_IF_ERROR(now.ok() ? CheckLost(*now) : now.status());
     return RestoreAs(arguments_.name, *std::move(best), spaces_, /*replace=*/true);
@@ -214,12 +214,12 @@ class BackupCommand {
     const Revision old = found.state.header.revision;
     Revision bump = found.state.newest ? 0 : server::kDefaultBump;
     if (found.settings.name() != name) ClearPorts(&found.settings);
-    const v1::SpaceRequest& asked = arguments_.settings;
+    const v1::SpaceRequest& requested = arguments_.settings;
     const Result<v1::SpaceInfo> existing = spaces.Describe(name);
     if (existing.ok()) {
       if (!replace)
         return {StatusCode::kAlreadyExists, "space " + name + " exists: take another name, or --replace it"};
-      if (asked.has_listen() || asked.has_listen_zookeeper() || asked.has_listen_consul() || asked.has_listen_dns()) {
+      if (requested.has_listen() || requested.has_listen_zookeeper() || requested.has_listen_consul() || requested.has_listen_dns()) {
         return Status::InvalidArgument(
             "it gets the ports of the space that it replaces: quorate space update changes them");
       }
@@ -229,8 +229,8 @@ class BackupCommand {
       return existing.status();
     }
     bump = arguments_.bump.value_or(bump);
-    if (!asked.nodes().empty()) found.settings.clear_copies();
-    found.settings.MergeFrom(asked);
+    if (!requested.nodes().empty()) found.settings.clear_copies();
+    found.settings.MergeFrom(requested);
     found.settings.set_name(name);
     v1::PlantRequest first;
     *first.mutable_settings() = found.settings;
@@ -243,7 +243,7 @@ class BackupCommand {
       if (!spaces.AwaitEnd(former, existing->id()))
         std::fprintf(stderr, "The space that it replaces is still being deleted, as %s.\n", former.c_str());
     }
-    return spaces.Show(
+    return spaces.Print(
         *space,
         "Space " + name + " serves on " + NodesOf(*space) + ": the state of revision " + std::to_string(old) +
             ", now revision " + std::to_string(old + bump) + "\n" +
@@ -264,7 +264,7 @@ Status ListDeleted(SpacesClient& spaces) {
     table.Add({part.name(), Hex(part.space_id()),
                FormatTime(static_cast<std::int64_t>(part.deleted_unix_ms() * 1'000'000)), part.node()});
   }
-  return spaces.Show(*all, table.Text());
+  return spaces.Print(*all, table.Text());
 }
 
 }  // namespace

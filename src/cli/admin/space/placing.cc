@@ -12,12 +12,12 @@
 namespace quorate::cli::space {
 namespace {
 
-constexpr std::chrono::milliseconds kBetweenLooks(50);
-constexpr int kStuckLooksMax = 200;
+constexpr std::chrono::milliseconds kMovePollInterval(50);
+constexpr int kStalledPollsMax = 200;
 
 Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   v1::SpaceResponse now;
-  for (;; std::this_thread::sleep_for(kBetweenLooks)) {
+  for (;; std::this_thread::sleep_for(kMovePollInterval)) {
     Status begun = spaces.Write("Move", move, &now);
     // Not by its code: a full disk has the same, and does not pass.
     if (begun.message().find("other copies are moving") == std::string::npos) return begun;
@@ -26,7 +26,7 @@ Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
 
 // A large copy takes as long as it takes, while its leader and its node are there.
 Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
-  for (int stuck = 0; stuck < kStuckLooksMax; std::this_thread::sleep_for(kBetweenLooks)) {
+  for (int stuck = 0; stuck < kStalledPollsMax; std::this_thread::sleep_for(kMovePollInterval)) {
     const Result<v1::SpaceInfo> now = spaces.Describe(move.name());
     if (!now.ok()) return now.status();
     const auto there = std::find_if(now->copies().begin(), now->copies().end(),
@@ -45,15 +45,15 @@ Status MoveOne(const v1::SpaceMove& move, SpacesClient& spaces) {
   if (move.leader() == !move.from().empty()) return Status::InvalidArgument("say what moves: --from NODE, or --leader");
   RETURN_IF_ERROR(BeginMove(move, spaces));
   RETURN_IF_ERROR(AwaitMove(move, spaces));
-  return spaces.Show(move, MoveText(move));
+  return spaces.Print(move, MoveText(move));
 }
 
-Status ShowBalance(SpacesClient& spaces) {
+Status ShowBalancePlan(SpacesClient& spaces) {
   v1::BalanceResponse plan;
   RETURN_IF_ERROR(spaces.Read("Balance", v1::ListSpacesRequest(), &plan));
   std::string text;
   for (const v1::SpaceMove& move : plan.moves()) text += MoveText(move);
-  return spaces.Show(plan, text + (text.empty() ? "The nodes carry alike.\n" : "Nothing was moved.\n"));
+  return spaces.Print(plan, text + (text.empty() ? "The nodes carry alike.\n" : "Nothing was moved.\n"));
 }
 
 bool IsDeleted(const std::string& name, SpacesClient& spaces) {
@@ -79,7 +79,7 @@ Status MakeBalance(SpacesClient& spaces) {
     const int first = done.moves_size();
     for (const v1::SpaceMove& move : plan.moves()) {
       if (move.leader() && !leaders) break;
-      if (!spaces.json()) RETURN_IF_ERROR(spaces.Show(move, MoveText(move)));
+      if (!spaces.json()) RETURN_IF_ERROR(spaces.Print(move, MoveText(move)));
       const Status begun = BeginMove(move, spaces);
       if (begun.ok()) *done.add_moves() = move;
       RETURN_IF_ERROR(pass_over(move, begun));
@@ -88,7 +88,7 @@ Status MakeBalance(SpacesClient& spaces) {
       RETURN_IF_ERROR(pass_over(done.moves(i), AwaitMove(done.moves(i), spaces)));
   }
   if (left_out != 0) return Status::FailedPrecondition("moves that were not made: " + std::to_string(left_out));
-  return spaces.Show(done, "The nodes carry alike.\n");
+  return spaces.Print(done, "The nodes carry alike.\n");
 }
 
 Status ShowNodes(const v1::FleetPolicyRequest& change, SpacesClient& spaces) {
@@ -96,7 +96,7 @@ Status ShowNodes(const v1::FleetPolicyRequest& change, SpacesClient& spaces) {
   if (!list.ok()) return list.status();
   if (change.ByteSizeLong() != 0) RETURN_IF_ERROR(spaces.Write("SetPolicy", change, &*list));
   list->clear_spaces();
-  return spaces.Show(*list, NodesTable(*list));
+  return spaces.Print(*list, NodesTable(*list));
 }
 
 void AddNodes(CLI::App& space, Action* action) {
@@ -124,16 +124,16 @@ void AddNodes(CLI::App& space, Action* action) {
 void AddPlacing(CLI::App& space, Action* action) {
   const auto dry = std::make_shared<bool>(false);
   AddCommand(space, "balance", "Spread copies and leaders by load and size, and show each move.", action,
-             [dry](SpacesClient& spaces) { return *dry ? ShowBalance(spaces) : MakeBalance(spaces); })
+             [dry](SpacesClient& spaces) { return *dry ? ShowBalancePlan(spaces) : MakeBalance(spaces); })
       .add_flag("--dry-run", *dry, "only show what it would move");
-  const auto asked = std::make_shared<v1::SpaceMove>();
+  const auto request = std::make_shared<v1::SpaceMove>();
   CLI::App& move = AddCommand(space, "move", "Move one copy, or let another lead.", action,
-                              [asked](SpacesClient& spaces) { return MoveOne(*asked, spaces); });
-  move.add_option("NAME", *asked->mutable_name(), "of the space")->required();
-  move.add_option("--from", *asked->mutable_from(), "the node that gives its copy up");
-  move.add_option("--to", *asked->mutable_to(), "the node that gets it")->required();
+                              [request](SpacesClient& spaces) { return MoveOne(*request, spaces); });
+  move.add_option("NAME", *request->mutable_name(), "of the space")->required();
+  move.add_option("--from", *request->mutable_from(), "the node that gives its copy up");
+  move.add_option("--to", *request->mutable_to(), "the node that gets it")->required();
   move.add_flag_callback(
-      "--leader", [asked] { asked->set_leader(true); }, "the copy that is there leads; none moves");
+      "--leader", [request] { request->set_leader(true); }, "the copy that is there leads; none moves");
   AddNodes(space, action);
 }
 

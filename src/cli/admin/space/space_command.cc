@@ -15,24 +15,24 @@ namespace {
 Status CreateSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
   v1::SpaceResponse made;
   RETURN_IF_ERROR(spaces.Write("Create", request, &made));
-  return spaces.Show(made.space(), "Space " + request.name() + " created, with " + made.space().settings().protocol() +
+  return spaces.Print(made.space(), "Space " + request.name() + " created, with " + made.space().settings().protocol() +
                                        " on " + NodesOf(made.space()) + "\n");
 }
 
 Status UpdateSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
   v1::SpaceResponse now;
   RETURN_IF_ERROR(spaces.Write("Update", request, &now));
-  return spaces.Show(now.space(), SpaceText(now.space()));
+  return spaces.Print(now.space(), SpaceText(now.space()));
 }
 
 Status DescribeSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
   const Result<v1::SpaceInfo> space = spaces.Describe(request.name());
-  return space.ok() ? spaces.Show(*space, SpaceText(*space)) : space.status();
+  return space.ok() ? spaces.Print(*space, SpaceText(*space)) : space.status();
 }
 
 Status ListSpaces(SpacesClient& spaces) {
   const Result<v1::ListSpacesResponse> list = spaces.List();
-  return list.ok() ? spaces.Show(*list, SpacesTable(*list)) : list.status();
+  return list.ok() ? spaces.Print(*list, SpacesTable(*list)) : list.status();
 }
 
 Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
@@ -53,10 +53,10 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
   if (!spaces.AwaitEnd(request.name(), space->id())) {  // so that the next command can use the name
     const char* until =
         request.force() ? "all its nodes were heard, or removed" : "it is saved and its transactions have ended";
-    return spaces.Show(left,
+    return spaces.Print(left,
                        "Space " + request.name() + " is being deleted. Its name stays taken until " + until + "\n");
   }
-  return spaces.Show(v1::SpaceResponse(),
+  return spaces.Print(v1::SpaceResponse(),
                      "Space " + request.name() + " deleted. Its snapshots stay for a day: quorate space deleted\n");
 }
 

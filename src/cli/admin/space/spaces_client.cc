@@ -56,8 +56,8 @@ Result<v1::ListSpacesResponse> SpacesClient::List() {
 }
 
 bool SpacesClient::AwaitEnd(const std::string& name, std::uint64_t id) {
-  constexpr int kLooksMax = 200;
-  for (int look = 0; look < kLooksMax; ++look) {
+  constexpr int kPollsMax = 200;
+  for (int poll = 0; poll < kPollsMax; ++poll) {
     const Result<v1::SpaceInfo> now = Describe(name);
     if (!now.ok()) return now.status().code() == StatusCode::kNotFound;
     if (now->id() != id) return true;
@@ -66,7 +66,7 @@ bool SpacesClient::AwaitEnd(const std::string& name, std::uint64_t id) {
   return false;
 }
 
-Status SpacesClient::Show(const google::protobuf::Message& message, const std::string& text) const {
+Status SpacesClient::Print(const google::protobuf::Message& message, const std::string& text) const {
   std::string line;
   if (json_) frontend::json::AppendMessage(message, &line);
   const bool written = std::fputs((json_ ? line + "\n" : text).c_str(), stdout) >= 0 && std::fflush(stdout) == 0;

@@ -23,7 +23,7 @@ class SpacesClient {
   // Until the space `id` no longer has that name. False: it still has it after ten seconds, or nobody tells.
   bool AwaitEnd(const std::string& name, std::uint64_t id);
   // With --json the message as the gateway writes it, else the text.
-  Status Show(const google::protobuf::Message& message, const std::string& text) const;
+  Status Print(const google::protobuf::Message& message, const std::string& text) const;
 
   client::EtcdClient& client() { return client_; }
   bool json() const { return json_; }

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t kRestoreChunkBytes = 256 << 10;
 
-Status AskBackups(client::EtcdClient& client, const char* method, const google::protobuf::Message& request,
+Status CallBackupsService(client::EtcdClient& client, const char* method, const google::protobuf::Message& request,
                   google::protobuf::Message* response) {
   if (Interrupted() != 0) return {StatusCode::kCancelled, "interrupted"};
   return client.Invoke(std::string("/quorate.v1.Backups/") + method, request, response,
@@ -62,7 +62,7 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
     v1::ReadPartRequest request;
     *request.mutable_part() = part;
     for (v1::PartPiece piece; !piece.last(); request.set_offset(request.offset() + piece.data().size())) {
-      const Status read = AskBackups(client, "Read", request, &piece);
+      const Status read = CallBackupsService(client, "Read", request, &piece);
       if (!read.ok()) return {read.code(), "space " + part.name() + ": " + read.message()};
       RETURN_IF_ERROR(file.Add(piece.data()));
     }
@@ -74,14 +74,14 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
     part.log_bytes = 0;
     RETURN_IF_ERROR(server::FromPart(path + ".part", part, {}).status());
   }
-  return file.Keep();
+  return file.Commit();
 }
 
 // Copies move, leaders change, and spaces are deleted meanwhile.
 Result<v1::BackupParts> SaveSpaces(client::EtcdClient& client, const v1::PinRequest& request, const std::string& path) {
   for (int attempts = 4;; std::this_thread::sleep_for(std::chrono::milliseconds(500))) {
     v1::BackupParts parts;
-    Status status = AskBackups(client, "Pin", request, &parts);
+    Status status = CallBackupsService(client, "Pin", request, &parts);
     if (status.ok()) status = Download(client, parts, path);
     if (status.ok()) return parts;
     if ((status.code() != StatusCode::kAborted && !IsAway(status)) || --attempts == 0) return status;
@@ -90,7 +90,7 @@ Result<v1::BackupParts> SaveSpaces(client::EtcdClient& client, const v1::PinRequ
 
 Result<v1::BackupParts> DeletedSpaces(client::EtcdClient& client) {
   v1::BackupParts parts;
-  RETURN_IF_ERROR(AskBackups(client, "Deleted", v1::DeletedRequest(), &parts));
+  RETURN_IF_ERROR(CallBackupsService(client, "Deleted", v1::DeletedRequest(), &parts));
   std::map<std::uint64_t, v1::BackupPart> best;
   std::map<std::uint64_t, std::uint64_t> deleted;  // a node that was away has saved it later
   for (const v1::BackupPart& part : parts.parts()) {
@@ -108,15 +108,15 @@ Result<v1::BackupParts> DeletedSpaces(client::EtcdClient& client) {
 Result<v1::SpaceInfo> RestoreSpace(client::EtcdClient& client, const v1::PlantRequest& first, const server::OldState& state,
                             Revision bump) {
   v1::PlantRequest next;
-  v1::PlantResponse answer;
+  v1::PlantResponse response;
   const auto send = [&](std::string_view bytes) {
     if (next.space_id() == 0) {
-      RETURN_IF_ERROR(AskBackups(client, "Plant", first, &answer));
-      next.set_space_id(answer.space_id());
+      RETURN_IF_ERROR(CallBackupsService(client, "Plant", first, &response));
+      next.set_space_id(response.space_id());
     }
     for (; !bytes.empty(); bytes.remove_prefix(next.data().size())) {
       next.set_data(std::string(bytes.substr(0, kRestoreChunkBytes)));
-      RETURN_IF_ERROR(AskBackups(client, "Plant", next, &answer));
+      RETURN_IF_ERROR(CallBackupsService(client, "Plant", next, &response));
     }
     return Status();
   };

@@ -21,7 +21,7 @@ std::optional<double> UpgradeGauge(const std::string& metrics, const std::string
   return value >= 0 && value <= UINT32_MAX ? std::optional(value) : std::nullopt;
 }
 
-Status AskForBuild(const client::Endpoint& endpoint, Rollout::Member* member, Rollout* all) {
+Status FetchBuildInfo(const client::Endpoint& endpoint, Rollout::Member* member, Rollout* all) {
   const std::optional<std::string> version = HttpGet(endpoint, "/version");
   const std::optional<std::string> metrics = HttpGet(endpoint, "/metrics");
   if (!version || !metrics) return Status::Unavailable("does not say its version");
@@ -67,7 +67,7 @@ Status ExamineMember(const etcdserverpb::Member& listed, ConnectionArguments con
   member->leads = status->leader() == listed.id();
   // It passes the barrier only with all that was decided.
   const Status current = status->islearner() ? Status::Ok() : ListMembersLinearizable(client).status();
-  RETURN_IF_ERROR(AskForBuild(client.current(), member, all));
+  RETURN_IF_ERROR(FetchBuildInfo(client.current(), member, all));
   if (status->leader() == 0) return Status::Unavailable("knows no leader");
   if (!status->errors().empty()) return Status::Unavailable("says: " + status->errors(0));
   if (status->islearner() && member->votes) return Status::Unavailable("is catching up, and has no vote yet");

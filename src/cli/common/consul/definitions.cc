@@ -127,20 +127,20 @@ Result<std::vector<Defined>> ReadChecksOfConsul(const std::string& directory) {
     if (file.ends_with(".tmp") || !std::filesystem::is_regular_file(file, error)) continue;
     const Result<std::string> text = env::ReadTextFile(file);
     RETURN_IF_ERROR(text.status());
-    Input kept(*text);
-    std::string body = "{\"ID\":" + JsonString(kept["Check"]["CheckID"].Text());
-    AppendJsonFields(kept["Check"], {"Name", "Notes", "ServiceID"}, &body);
-    AppendJsonFields(kept["ChkType"],
+    Input stored(*text);
+    std::string body = "{\"ID\":" + JsonString(stored["Check"]["CheckID"].Text());
+    AppendJsonFields(stored["Check"], {"Name", "Notes", "ServiceID"}, &body);
+    AppendJsonFields(stored["ChkType"],
                 {"HTTP", "Header", "Method", "Body", "TLSSkipVerify", "TCP", "GRPC", "GRPCUseTLS", "AliasNode",
                  "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL", "SuccessBeforePassing",
                  "FailuresBeforeCritical", "DeregisterCriticalServiceAfter"},
                 &body);
-    Result<Defined> defined = Define("check", body + "}", kept["Token"].Text());
+    Result<Defined> defined = Define("check", body + "}", stored["Token"].Text());
     if (!defined.ok()) {
       LogWarn(Printable(file + " is passed over: " + defined.status().message()));
       continue;
     }
-    defined->checks.front().node = kept["Check"]["Node"].Text();
+    defined->checks.front().node = stored["Check"]["Node"].Text();
     all.emplace_back(*std::move(defined)).file = file;
   }
   return all;

@@ -10,7 +10,7 @@
 namespace quorate::cli::consul {
 namespace {
 
-constexpr std::size_t kRefusalBytesShown = 500;
+constexpr std::size_t kErrorBodyBytesMax = 500;
 
 Result<std::shared_ptr<env::TlsContext>> ForHttp1(const std::shared_ptr<env::TlsContext>& tls) {
   if (tls == nullptr) return tls;
@@ -25,7 +25,7 @@ Result<std::string> BodyOf(Result<net::HttpReply> reply) {
   RETURN_IF_ERROR(reply.status());
   if (reply->status == 200) return std::move(reply->body);
   const std::string words =
-      std::to_string(reply->status) + " " + Printable(Trim(reply->body).substr(0, kRefusalBytesShown));
+      std::to_string(reply->status) + " " + Printable(Trim(reply->body).substr(0, kErrorBodyBytesMax));
   if (reply->status == 403) return Status(StatusCode::kPermissionDenied, words);
   return reply->status / 100 == 4 ? Status::InvalidArgument(words) : Status::Internal(words);
 }
@@ -56,7 +56,7 @@ Question Servers::Put(const std::string& path, std::string body, const std::stri
   return {{"PUT", "/v1/" + path, std::move(body), {{"x-consul-token", token.empty() ? token_ : token}}}};
 }
 
-Servers::Id Servers::Ask(Question question, net::HttpClient::Done done) {
+Servers::Id Servers::Send(Question question, net::HttpClient::Done done) {
   if (!node_.empty()) question.request.headers.emplace_back("x-quorate-node", node_);
   const Id id = ++last_id_;
   Send(id, open_[id] = {std::move(question), std::move(done)}, current_);
@@ -65,28 +65,28 @@ Servers::Id Servers::Ask(Question question, net::HttpClient::Done done) {
 
 Result<net::HttpReply> Servers::Await(Question question) {
   std::optional<Result<net::HttpReply>> reply;
-  Ask(std::move(question), [&reply](Result<net::HttpReply> got) { reply = std::move(got); });
+  Send(std::move(question), [&reply](Result<net::HttpReply> got) { reply = std::move(got); });
   while (!reply) executor_.RunUntil([&reply] { return reply.has_value(); }, kNsPerSecond);
   return *std::move(reply);
 }
 
-void Servers::Send(Id id, Asked& asked, std::size_t server) {
-  asked.server = server;
-  asked.call = clients_[server].Ask(asked.question.request, {.timeout_ns = asked.question.timeout_ns},
+void Servers::Send(Id id, PendingRequest& pending, std::size_t server) {
+  pending.server = server;
+  pending.call = clients_[server].Send(pending.question.request, {.timeout_ns = pending.question.timeout_ns},
                                     [this, id](Result<net::HttpReply> reply) { OnReply(id, std::move(reply)); });
 }
 
 void Servers::OnReply(Id id, Result<net::HttpReply> reply) {
-  Asked& asked = open_.at(id);
+  PendingRequest& pending = open_.at(id);
   if (reply.ok() && !reply->whole) reply = Status::Unavailable("the answer broke off");
   const StatusCode code = reply.status().code();
   const bool cut_off = reply.ok() && reply->status == 500 && reply->body.starts_with("No cluster leader");
   if (cut_off || code == StatusCode::kFailedPrecondition || code == StatusCode::kUnavailable) {
-    GiveUp(asked.server, id);
-    const bool harmless = asked.question.repeatable || code == StatusCode::kFailedPrecondition;
-    if (harmless && ++asked.failures < clients_.size()) return Send(id, asked, (asked.server + 1) % clients_.size());
+    GiveUp(pending.server, id);
+    const bool harmless = pending.question.repeatable || code == StatusCode::kFailedPrecondition;
+    if (harmless && ++pending.failures < clients_.size()) return Send(id, pending, (pending.server + 1) % clients_.size());
     if (!cut_off)
-      reply = Status::Unavailable(clients_[asked.server].server().ToString() + ": " + reply.status().message());
+      reply = Status::Unavailable(clients_[pending.server].server().ToString() + ": " + reply.status().message());
   }
   open_.extract(id).mapped().done(std::move(reply));
 }
@@ -95,9 +95,9 @@ void Servers::GiveUp(std::size_t server, Id cause) {
   clients_[server].CloseIdle();
   if (server != current_) return;
   current_ = (current_ + 1) % clients_.size();
-  for (auto& [id, asked] : open_) {
-    if (id == cause || asked.server != server || !asked.question.repeatable) continue;
-    if (++asked.failures < clients_.size()) Send(id, asked, current_);
+  for (auto& [id, pending] : open_) {
+    if (id == cause || pending.server != server || !pending.question.repeatable) continue;
+    if (++pending.failures < clients_.size()) Send(id, pending, current_);
   }
 }
 

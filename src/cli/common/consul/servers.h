@@ -45,19 +45,19 @@ class Servers {
   Question Get(const std::string& path) const;
   Question Put(const std::string& path, std::string body, const std::string& token = {}) const;
 
-  Id Ask(Question question, net::HttpClient::Done done);
+  Id Send(Question question, net::HttpClient::Done done);
   void Cancel(Id id) { open_.erase(id); }
   Result<net::HttpReply> Await(Question question);  // turns the loop meanwhile; not from a handler
 
  private:
-  struct Asked {
+  struct PendingRequest {
     Question question;
     net::HttpClient::Done done;
     std::size_t server = 0, failures = 0;
     std::unique_ptr<net::HttpClient::Call> call = nullptr;
   };
 
-  void Send(Id id, Asked& asked, std::size_t server);
+  void Send(Id id, PendingRequest& pending, std::size_t server);
   void OnReply(Id id, Result<net::HttpReply> reply);
   void GiveUp(std::size_t server, Id cause);
 
@@ -66,7 +66,7 @@ class Servers {
   std::string token_, node_;
   std::vector<net::HttpClient> clients_;
   std::size_t current_ = 0;
-  std::map<Id, Asked> open_;
+  std::map<Id, PendingRequest> open_;
   Id last_id_ = 0;
 };
 

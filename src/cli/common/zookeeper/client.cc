@@ -6,7 +6,7 @@
 namespace quorate::cli::zookeeper {
 namespace {
 
-constexpr std::int32_t kAskedTimeoutMs = 30'000;
+constexpr std::int32_t kRequestedSessionTimeoutMs = 30'000;
 constexpr Milliseconds kEventWait{50};
 
 }  // namespace
@@ -50,13 +50,13 @@ Result<std::unique_ptr<Client>> Client::Open(const Ensemble& ensemble) {
 
 Client::~Client() {
   if (timeout_.count() <= 0 || unanswered_ != 0) return;
-  Ask(Op::kCloseSession);
+  BeginRequest(Op::kCloseSession);
   (void)Next();  // else it expires
 }
 
 Status Client::Greet(const std::string& login) {
   const std::string no_password(frontend::zookeeper::kPasswordBytes, '\0');
-  JuteWriter(&request_).Int(0).Long(0).Int(kAskedTimeoutMs).Long(0).Buffer(no_password).Bool(false);
+  JuteWriter(&request_).Int(0).Long(0).Int(kRequestedSessionTimeoutMs).Long(0).Buffer(no_password).Bool(false);
   EndRequest();
   RETURN_IF_ERROR(link_->Send(std::exchange(output_, {})));
   const Result<std::string> welcome = link_->Receive();
@@ -66,12 +66,12 @@ Status Client::Greet(const std::string& login) {
   timeout_ = Milliseconds(in.Int());
   if (timeout_.count() <= 0) return Garbled();
   if (login.empty()) return Status::Ok();
-  Ask(Op::kAuth).Int(0).Buffer("digest").Buffer(login);
-  const Result<Answer> answer = Next();
-  return answer.ok() && answer->code != Code::kOk ? link_->Failure("it refuses the user") : answer.status();
+  BeginRequest(Op::kAuth).Int(0).Buffer("digest").Buffer(login);
+  const Result<Reply> reply = Next();
+  return reply.ok() && reply->code != Code::kOk ? link_->Failure("it refuses the user") : reply.status();
 }
 
-JuteWriter Client::Ask(Op op) {
+JuteWriter Client::BeginRequest(Op op) {
   EndRequest();
   ++unanswered_;
   xid_ = xid_ % std::numeric_limits<std::int32_t>::max() + 1;
@@ -82,48 +82,48 @@ void Client::EndRequest() {
   if (!request_.empty()) JuteWriter(&output_).Buffer(std::exchange(request_, {}));
 }
 
-Result<Client::Answer> Client::Next() {
+Result<Client::Reply> Client::Next() {
   EndRequest();
   if (!output_.empty()) spoke_ = std::chrono::steady_clock::now();
   RETURN_IF_ERROR(link_->Send(std::exchange(output_, {})));
-  for (Answer answer;;) {
-    const Result<bool> answered = Take(&answer);
-    RETURN_IF_ERROR(answered.status());
-    if (*answered) return answer;
+  for (Reply reply;;) {
+    const Result<bool> is_reply = ReadFrame(&reply);
+    RETURN_IF_ERROR(is_reply.status());
+    if (*is_reply) return reply;
   }
 }
 
-Result<bool> Client::Take(Answer* answer) {
+Result<bool> Client::ReadFrame(Reply* reply) {
   const Result<std::string> frame = link_->Receive();
   RETURN_IF_ERROR(frame.status());
   JuteReader in(*frame);
   const bool event = in.Int() == frontend::zookeeper::kEventXid;
   seen_ = std::max<Revision>(seen_, in.Long());
-  answer->code = static_cast<Code>(in.Int());
+  reply->code = static_cast<Code>(in.Int());
   if (event) {
     const std::int32_t type = in.Int();
     in.Int();  // the connection's state
     events_.push_back({type, std::string(in.Text())});
   } else {
-    answer->body = in.rest();
+    reply->body = in.rest();
     --unanswered_;
   }
   if (!in.ok() || unanswered_ < 0) return Garbled();
   return !event;
 }
 
-Result<Client::Answer> Client::AddWatch(const std::string& path, bool recursive) {
-  Ask(Op::kAddWatch).Buffer(path).Int(recursive ? 1 : 0);
+Result<Client::Reply> Client::AddWatch(const std::string& path, bool recursive) {
+  BeginRequest(Op::kAddWatch).Buffer(path).Int(recursive ? 1 : 0);
   return Next();
 }
 
 Result<std::vector<Client::Event>> Client::Events() {
   if (std::chrono::steady_clock::now() - spoke_ > timeout_ / 3) {
-    Ask(Op::kPing);
+    BeginRequest(Op::kPing);
     RETURN_IF_ERROR(Next().status());
   }
-  Answer none;
-  if (events_.empty() && link_->Readable(kEventWait)) RETURN_IF_ERROR(Take(&none).status());
+  Reply none;
+  if (events_.empty() && link_->Readable(kEventWait)) RETURN_IF_ERROR(ReadFrame(&none).status());
   return std::exchange(events_, {});
 }
 

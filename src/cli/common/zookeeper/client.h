@@ -31,7 +31,7 @@ Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments);
 
 class Client {
  public:
-  struct Answer {
+  struct Reply {
     Code code = Code::kOk;
     std::string body;
   };
@@ -45,9 +45,9 @@ class Client {
   ~Client();  // ends the session
 
   // Begins a request, whose fields the caller appends. It is sent when an answer is asked for.
-  JuteWriter Ask(Op op);
-  Result<Answer> Next();  // to the oldest request without one
-  Result<Answer> AddWatch(const std::string& path, bool recursive);
+  JuteWriter BeginRequest(Op op);
+  Result<Reply> Next();  // to the oldest request without one
+  Result<Reply> AddWatch(const std::string& path, bool recursive);
   // Those that have come, or come within a moment; keeps the session alive. REQUIRES that all is answered.
   Result<std::vector<Event>> Events();
 
@@ -57,7 +57,7 @@ class Client {
  private:
   Status Greet(const std::string& login);
   void EndRequest();
-  Result<bool> Take(Answer* answer);  // false: it was an event
+  Result<bool> ReadFrame(Reply* reply);  // false: it was an event
 
   const std::unique_ptr<Link> link_;
   std::string request_, output_;

@@ -18,7 +18,7 @@ namespace {
 using Progress = env::TlsSession::State;
 using frontend::zookeeper::kLengthBytes;
 
-constexpr std::size_t kAnswerBytesMax = 1 << 30;  // text, as of an HTTP server, reads as more
+constexpr std::size_t kReplyBytesMax = 1 << 30;  // text, as of an HTTP server, reads as more
 
 env::TlsWire::Outcome OutcomeOf(ssize_t bytes) {
   using State = env::TlsWire::State;
@@ -81,31 +81,31 @@ Status Link::Send(std::string_view bytes) {
 
 Result<std::string> Link::Receive() {
   RETURN_IF_ERROR(Fill(kLengthBytes));
-  frontend::zookeeper::JuteReader head(std::string_view(input_).substr(taken_));
+  frontend::zookeeper::JuteReader head(std::string_view(input_).substr(consumed_));
   const std::size_t length = static_cast<std::uint32_t>(head.Int());
-  if (length > kAnswerBytesMax) return Failure("it does not speak ZooKeeper's protocol");
+  if (length > kReplyBytesMax) return Failure("it does not speak ZooKeeper's protocol");
   RETURN_IF_ERROR(Fill(kLengthBytes + length));
-  taken_ += kLengthBytes + length;
-  return input_.substr(taken_ - length, length);
+  consumed_ += kLengthBytes + length;
+  return input_.substr(consumed_ - length, length);
 }
 
 bool Link::Readable(Milliseconds wait) {
-  if (taken_ == input_.size() && (reading_ == Progress::kOk || Poll(POLLIN, wait))) TakeWhatCame();
-  return taken_ < input_.size() || reading_ == Progress::kEnded || reading_ == Progress::kFailed;
+  if (consumed_ == input_.size() && (reading_ == Progress::kOk || Poll(POLLIN, wait))) ReadAvailable();
+  return consumed_ < input_.size() || reading_ == Progress::kEnded || reading_ == Progress::kFailed;
 }
 
 Status Link::Fill(std::size_t bytes) {
-  while (input_.size() - taken_ < bytes) {
+  while (input_.size() - consumed_ < bytes) {
     RETURN_IF_ERROR(Await(reading_));
-    TakeWhatCame();
+    ReadAvailable();
   }
   return Status::Ok();
 }
 
-void Link::TakeWhatCame() {
+void Link::ReadAvailable() {
   char buffer[65536];
   const auto got = tls_ ? tls_->Read(buffer) : InTheClear(Read(buffer), Progress::kWantRead);
-  input_.erase(0, std::exchange(taken_, 0)).append(buffer, got.bytes);
+  input_.erase(0, std::exchange(consumed_, 0)).append(buffer, got.bytes);
   reading_ = got.state;
 }
 

@@ -35,7 +35,7 @@ class Link final : private env::TlsWire {
 
   Status Connect(const client::Endpoint& server);
   Status Fill(std::size_t bytes);
-  void TakeWhatCame();
+  void ReadAvailable();
   bool Poll(int events, Milliseconds wait) const;
   Status Await(env::TlsSession::State wanted) const;
   Outcome Read(std::span<char> into) override;
@@ -46,7 +46,7 @@ class Link final : private env::TlsWire {
   int descriptor_ = -1;
   std::unique_ptr<env::TlsSession> tls_;
   std::string input_;
-  std::size_t taken_ = 0;  // of input_
+  std::size_t consumed_ = 0;  // of input_
   env::TlsSession::State reading_ = env::TlsSession::State::kWantRead;
 };
 

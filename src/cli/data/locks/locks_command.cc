@@ -24,7 +24,7 @@ namespace {
 
 using Effect = client::EtcdClient::Effect;
 
-constexpr std::uint32_t kTicketsShown = 1'000;  // the server's most
+constexpr std::uint32_t kTicketsShownMax = 1'000;  // the server's most
 constexpr double kLongestLockWaitSeconds = 365 * 86400.0;
 
 struct LocksArguments : ConnectionArguments, LockWish {
@@ -53,7 +53,7 @@ int CallLocks(const LocksArguments& arguments, std::string_view path, Effect eff
   return status.ok() ? print(response) : FailToLock(arguments.command, status);
 }
 
-int SayEither(const LocksArguments& arguments, const JsonObject& json, const std::string& text, bool good = true) {
+int PrintJsonOrText(const LocksArguments& arguments, const JsonObject& json, const std::string& text, bool good = true) {
   PrintLine(arguments.json ? json.Line() : Printable(text));
   return good ? kExitGood : kExitRefused;
 }
@@ -88,14 +88,14 @@ int ListLocks(const LocksArguments& arguments) {
 }
 
 int ShowLock(const LocksArguments& arguments) {
-  return WithLocks(arguments, kTicketsShown, true, [&](const v1::ListLocksResponse& list) {
+  return WithLocks(arguments, kTicketsShownMax, true, [&](const v1::ListLocksResponse& list) {
     PrintQueues(list, arguments.json);
     PrintIncidents(list, arguments.json);
   });
 }
 
 int GraphLocks(const LocksArguments& arguments) {
-  return WithLocks(arguments, kTicketsShown, false, [&](const v1::ListLocksResponse& list) {
+  return WithLocks(arguments, kTicketsShownMax, false, [&](const v1::ListLocksResponse& list) {
     if (arguments.dot) return PrintLockGraphAsDot(list);
     PrintLockGraph(list, arguments.json);
   });
@@ -110,7 +110,7 @@ int CheckLock(const LocksArguments& arguments) {
         JsonObject json;
         json.Add("holds", is.holds()).Add("may_write", is.may_write()).Add("newest_token", is.newest_token());
         const std::string verdict = !is.holds() ? "does not hold" : is.may_write() ? "holds" : "holds as a reader";
-        return SayEither(arguments, json, verdict + "; the newest token is " + std::to_string(is.newest_token()),
+        return PrintJsonOrText(arguments, json, verdict + "; the newest token is " + std::to_string(is.newest_token()),
                          arguments.to_write ? is.may_write() : is.holds());
       });
 }
@@ -126,9 +126,9 @@ int SetGuard(const LocksArguments& arguments, bool on) {
   request.set_who(arguments.who);
   request.set_why(arguments.why);
   const std::string_view path = on ? client::path::kLocksGuard : client::path::kLocksUnguard;
-  return CallLocks<v1::GuardResponse>(arguments, path, Effect::kWrite, request, [&](const auto& answer) {
-    const char* const verb = on ? " guards " : answer.changed() ? " no longer guards " : " did not guard ";
-    return SayEither(arguments, JsonObject().Add("changed", answer.changed()),
+  return CallLocks<v1::GuardResponse>(arguments, path, Effect::kWrite, request, [&](const auto& response) {
+    const char* const verb = on ? " guards " : response.changed() ? " no longer guards " : " did not guard ";
+    return PrintJsonOrText(arguments, JsonObject().Add("changed", response.changed()),
                      arguments.name + verb + GuardText(request.prefix()));
   });
 }
@@ -140,9 +140,9 @@ int BreakHolders(const LocksArguments& arguments) {
   request.set_who(arguments.who);
   request.set_why(arguments.why);
   return CallLocks<v1::BreakResponse>(
-      arguments, client::path::kLocksBreak, Effect::kWrite, request, [&](const auto& answer) {
-        const std::uint64_t count = answer.broken();
-        return SayEither(arguments, JsonObject().Add("broken", count),
+      arguments, client::path::kLocksBreak, Effect::kWrite, request, [&](const auto& response) {
+        const std::uint64_t count = response.broken();
+        return PrintJsonOrText(arguments, JsonObject().Add("broken", count),
                          "ended " + std::to_string(count) + (count == 1 ? " ticket" : " tickets"));
       });
 }
@@ -160,10 +160,10 @@ int AcquireTicket(const LocksArguments& given) {
   request.set_no_wait(arguments.wait && arguments.wait->count() == 0);
   request.set_wait_ms(arguments.wait ? arguments.wait->count() : 0);
   return CallLocks<v1::TicketResponse>(
-      arguments, client::path::kLocksAcquire, Effect::kWrite, request, [&](const auto& answer) {
-        const v1::Ticket& ticket = answer.ticket();
+      arguments, client::path::kLocksAcquire, Effect::kWrite, request, [&](const auto& response) {
+        const v1::Ticket& ticket = response.ticket();
         const std::string handle = std::to_string(ticket.ticket()) + "@" + LeaseHex(ticket.session());
-        return SayEither(arguments, JsonObject().Add("token", ticket.token()).Add("ticket", handle),
+        return PrintJsonOrText(arguments, JsonObject().Add("token", ticket.token()).Add("ticket", handle),
                          std::to_string(ticket.token()) + " " + handle);
       });
 }
@@ -187,15 +187,15 @@ int CallOnTicket(const LocksArguments& arguments, std::string_view path, Printer
 }
 
 int RenewTicket(const LocksArguments& arguments) {
-  return CallOnTicket<v1::TicketResponse>(arguments, client::path::kLocksRenew, [&](const auto& answer) {
-    return SayEither(arguments, JsonObject().Add("ttl_ms", answer.ticket().ttl_ms()), "renewed");
+  return CallOnTicket<v1::TicketResponse>(arguments, client::path::kLocksRenew, [&](const auto& response) {
+    return PrintJsonOrText(arguments, JsonObject().Add("ttl_ms", response.ticket().ttl_ms()), "renewed");
   });
 }
 
 int ReleaseTicket(const LocksArguments& arguments) {
-  return CallOnTicket<v1::ReleaseResponse>(arguments, client::path::kLocksRelease, [&](const auto& answer) {
-    return SayEither(arguments, JsonObject().Add("released", answer.released()),
-                     answer.released() ? "released" : "it had ended before");
+  return CallOnTicket<v1::ReleaseResponse>(arguments, client::path::kLocksRelease, [&](const auto& response) {
+    return PrintJsonOrText(arguments, JsonObject().Add("released", response.released()),
+                     response.released() ? "released" : "it had ended before");
   });
 }
 

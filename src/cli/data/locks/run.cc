@@ -115,7 +115,7 @@ TakeLock RequestOf(const LockWish& wish, const Wakeups& wakeups) {
 // Until the warden is done.
 void Accompany(const quorate::Grant& grant, Supervisor& supervisor, Wakeups& wakeups) {
   using State = quorate::Grant::State;
-  State told = State::kHeld;
+  State reported_state = State::kHeld;
   do {
     const auto now = client::BootTime();  // first, so that a pause here makes the deadline earlier
     const auto left = grant.left();
@@ -130,12 +130,12 @@ void Accompany(const quorate::Grant& grant, Supervisor& supervisor, Wakeups& wak
       if (!typed) supervisor.Signal(static_cast<int>(signal->ssi_signo));
     }
     const State state = grant.state();
-    if (std::exchange(told, state) == state || state == State::kLost) continue;
+    if (std::exchange(reported_state, state) == state || state == State::kLost) continue;
     Remark(grant.token().lock + (state == State::kHeld ? " is renewed again" : " is in doubt: no member renews it"));
   } while (!wakeups.Wait(supervisor.fd()));
 }
 
-int TakeAndRun(const std::string& endpoints, const quorate::ClientOptions& options, const LockWish& wish,
+int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions& options, const LockWish& wish,
                const std::vector<std::string>& command, Wakeups& wakeups) {
   const TakeLock request = RequestOf(wish, wakeups);
   Supervisor supervisor;
@@ -144,23 +144,23 @@ int TakeAndRun(const std::string& endpoints, const quorate::ClientOptions& optio
   if (!forked.ok()) return FailToRun(kRunCommand, forked.message());
 
   std::promise<Reply<quorate::Grant>> promise;
-  auto answer = promise.get_future();
+  auto future = promise.get_future();
   std::stop_source cancel;
   quorate::Client client(endpoints, options);
-  const auto answered = [&](Reply<quorate::Grant> reply) {
+  const auto on_reply = [&](Reply<quorate::Grant> reply) {
     promise.set_value(std::move(reply));
     wakeups.Ring();
   };
-  client.Start(request, answered, {.stop = cancel.get_token()});
+  client.Start(request, on_reply, {.stop = cancel.get_token()});
   int interrupted = 0;
-  while (answer.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
+  while (future.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
     wakeups.Wait();
     if (const auto signal = wakeups.TakeSignal()) {
       interrupted = static_cast<int>(signal->ssi_signo);
       cancel.request_stop();
     }
   }
-  Reply<quorate::Grant> grant = answer.get();
+  Reply<quorate::Grant> grant = future.get();
   if (interrupted != 0) return 128 + interrupted;
   if (!grant.ok()) return FailToLock(kRunCommand, {static_cast<StatusCode>(grant.error().code), grant.error().text});
 
@@ -186,7 +186,7 @@ int RunUnderLock(const ConnectionArguments& connection, const LockWish& wish, co
   const Result<quorate::ClientOptions> options = LibraryOptions(connection);
   if (!options.ok()) return FailToRun(kRunCommand, options.status().message());
   Wakeups wakeups;
-  const int status = TakeAndRun(connection.endpoints, *options, wish, command, wakeups);
+  const int status = AcquireLockAndRun(connection.endpoints, *options, wish, command, wakeups);
   if (status == 128 + SIGINT) wakeups.DieIfInterrupted();
   return status;
 }

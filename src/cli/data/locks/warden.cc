@@ -105,7 +105,7 @@ int Oversee(int socket, pid_t command, std::chrono::nanoseconds deadline, std::c
     if (got == 0 || command == 0) deadline = std::min(deadline, now + grace);
     if (now >= deadline) break;
     if (now >= deadline - grace && !std::exchange(ending, true)) SignalDescendants(SIGTERM);
-    const auto wait = std::min((ending ? deadline : deadline - grace) - now, client::kBootTimeLook);
+    const auto wait = std::min((ending ? deadline : deadline - grace) - now, client::kBootTimePollInterval);
     ::poll(news, 2, static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(wait).count()));
   }
   KillDescendants();

@@ -41,7 +41,7 @@ Status CheckAdvertised(const EtcdFounder& self, const std::vector<EtcdUrl>& adve
 }
 
 // Who they are is for the running cluster to say.
-void AskOthers(server::ServeConfig* config) {
+void ConfigureJoin(server::ServeConfig* config) {
   config->join.emplace();
   for (const server::Member& member : config->members) {
     if (member.id != config->self) config->join->push_back(member.peer);
@@ -134,7 +134,7 @@ Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool used, EtcdSet
   if (used) {
     config->join.emplace();  // asks nobody: the directory knows
   } else if (settings->Of("initial-cluster-state") == "existing") {
-    AskOthers(config);
+    ConfigureJoin(config);
   }
   return Status::Ok();
 }

@@ -50,7 +50,7 @@ class YamlFile {
     if (yaml_parser_load(&parser, &document_) == 0) return Misread(parser, text);
     const std::unique_ptr<yaml_document_t, void (*)(yaml_document_t*)> document_end(&document_, yaml_document_delete);
     const yaml_node_t* const root = yaml_document_get_root_node(&document_);
-    if (root != nullptr) RETURN_IF_ERROR(TakeMap(*root, kTop));
+    if (root != nullptr) RETURN_IF_ERROR(ParseMapping(*root, kTop));
     return std::move(settings_);
   }
 
@@ -84,21 +84,21 @@ class YamlFile {
   }
   const yaml_node_t& At(int index) { return *yaml_document_get_node(&document_, index); }
 
-  Status TakeMap(const yaml_node_t& map, const Section& section) {
+  Status ParseMapping(const yaml_node_t& map, const Section& section) {
     if (IsNull(map)) return Status::Ok();
     if (map.type != YAML_MAPPING_NODE) return ErrorAt(map.start_mark, "lines of the form NAME: VALUE are missing");
     for (const auto* pair = map.data.mapping.pairs.start; pair != map.data.mapping.pairs.top; ++pair) {
       const yaml_node_t& key = At(pair->key);
       if (key.type != YAML_SCALAR_NODE) return ErrorAt(key.start_mark, "a name must be a word");
-      RETURN_IF_ERROR(Take(TextOf(key), section, At(pair->value)));
+      RETURN_IF_ERROR(ParseEntry(TextOf(key), section, At(pair->value)));
     }
     return Status::Ok();
   }
 
-  Status Take(const std::string& key, const Section& section, const yaml_node_t& value) {
+  Status ParseEntry(const std::string& key, const Section& section, const yaml_node_t& value) {
     const auto* const inner =
         std::find_if(kSections.begin(), kSections.end(), [&](const Section& one) { return one.name == key; });
-    if (section.name.empty() && inner != kSections.end()) return TakeMap(value, *inner);
+    if (section.name.empty() && inner != kSections.end()) return ParseMapping(value, *inner);
     const bool allowed = key.starts_with("allowed-");
     const std::string name = std::string(allowed ? section.allowed_prefix : section.prefix) + key;
     const EtcdOption* const option = FindEtcdOption(name);

@@ -52,7 +52,7 @@ bool IsEtcdsDefault(const EtcdOption& option, const std::string& value) {
   return option.value == EtcdValue::kTime && *ParseDuration(value) == *ParseDuration(fallback);
 }
 
-Status JudgeOptions(EtcdSettings* settings) {
+Status CheckUnsupportedOptions(EtcdSettings* settings) {
   for (const auto& [name, value] : settings->given) {
     const EtcdOption& option = *FindEtcdOption(name);
     if (IsEtcdsDefault(option, value)) continue;
@@ -67,16 +67,16 @@ Status JudgeOptions(EtcdSettings* settings) {
   return Status::Ok();
 }
 
-void KeepWithinBounds(EtcdSettings* settings) {
+void ClampToLimits(EtcdSettings* settings) {
   for (const Bounds& bounds : kBounds) {
     const auto given = settings->given.find(bounds.flag);
     if (given == settings->given.end()) continue;
     const std::uint64_t number = NumberOf(given->second);
-    const std::uint64_t taken = std::clamp(number, bounds.least, bounds.most);
-    if (taken == number) continue;
-    given->second = std::to_string(taken);
+    const std::uint64_t clamped = std::clamp(number, bounds.least, bounds.most);
+    if (clamped == number) continue;
+    given->second = std::to_string(clamped);
     settings->remarks.push_back("--" + given->first + " is " + given->second + ", the " +
-                                (taken < number ? "most" : "least") + " that is possible");
+                                (clamped < number ? "most" : "least") + " that is possible");
   }
 }
 
@@ -98,7 +98,7 @@ Status CheckTimes(const EtcdSettings& settings) {
 }
 
 // The scheme of a URL decides whether its port speaks TLS: where none does, certificates do not count.
-Status JudgeCertificates(const std::string& prefix, const std::vector<EtcdUrl>& urls,
+Status ValidateTlsFlags(const std::string& prefix, const std::vector<EtcdUrl>& urls,
                          std::span<const std::string_view> flags, EtcdSettings* settings) {
   const bool certificate = !settings->Of(prefix + "cert-file").empty() && !settings->Of(prefix + "key-file").empty();
   const std::string whose = prefix.empty() ? "client" : "peer";
@@ -166,15 +166,15 @@ void SetPorts(const EtcdPorts& ports, EtcdSettings* settings, server::ServeConfi
 }  // namespace
 
 Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings) {
-  RETURN_IF_ERROR(JudgeOptions(&settings));
+  RETURN_IF_ERROR(CheckUnsupportedOptions(&settings));
   RETURN_IF_ERROR(CheckTimes(settings));
-  KeepWithinBounds(&settings);
+  ClampToLimits(&settings);
   const Result<EtcdPorts> ports = ReadEtcdPorts(settings);
   if (!ports.ok()) return ports.status();
   std::vector<EtcdUrl> of_clients = ports->client;
   of_clients.insert(of_clients.end(), ports->metrics.begin(), ports->metrics.end());
-  RETURN_IF_ERROR(JudgeCertificates("", of_clients, kClientTlsFlags, &settings));
-  RETURN_IF_ERROR(JudgeCertificates("peer-", ports->peer, kPeerTlsFlags, &settings));
+  RETURN_IF_ERROR(ValidateTlsFlags("", of_clients, kClientTlsFlags, &settings));
+  RETURN_IF_ERROR(ValidateTlsFlags("peer-", ports->peer, kPeerTlsFlags, &settings));
   Result<server::ServeConfig> config = ConfigureAsServe(settings);
   if (!config.ok()) return config.status();
   SetPorts(*ports, &settings, &*config);

@@ -63,10 +63,10 @@ Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings) {
 }
 
 const EtcdUrl& PeerPortToOpen(const EtcdPorts& ports) {
-  const env::HostPort& told = ports.advertised_peer.front().at;
+  const env::HostPort& advertised = ports.advertised_peer.front().at;
   const auto find = [&](auto fits) { return std::find_if(ports.peer.begin(), ports.peer.end(), fits); };
-  auto open = find([&](const EtcdUrl& url) { return url.at == told; });
-  if (open == ports.peer.end()) open = find([&](const EtcdUrl& url) { return url.at.port == told.port; });
+  auto open = find([&](const EtcdUrl& url) { return url.at == advertised; });
+  if (open == ports.peer.end()) open = find([&](const EtcdUrl& url) { return url.at.port == advertised.port; });
   return open == ports.peer.end() ? ports.peer.front() : *open;
 }
 

@@ -9,8 +9,8 @@ namespace quorate::cli::etcdctl {
 // leases.cc
 int GrantLease(Call& call);
 int RevokeLease(Call& call);
-int TellLease(Call& call);
-int KeepLease(Call& call);
+int ShowLeaseTimeToLive(Call& call);
+int KeepLeaseAlive(Call& call);
 int ListLeases(Call& call);
 
 // members.cc
@@ -22,9 +22,9 @@ int PromoteMember(Call& call);
 int MoveLeader(Call& call);
 
 // endpoints.cc: each endpoint is asked for itself
-int TellHealth(Call& call);
-int TellStatus(Call& call);
-int TellHashes(Call& call);
+int ShowEndpointHealth(Call& call);
+int ShowEndpointStatus(Call& call);
+int ShowEndpointHashKv(Call& call);
 int Defragment(Call& call);
 
 // users.cc
@@ -32,7 +32,7 @@ int ListAlarms(Call& call);
 int DisarmAlarms(Call& call);
 int EnableUsers(Call& call);
 int DisableUsers(Call& call);
-int TellUsers(Call& call);
+int ShowAuthStatus(Call& call);
 int AddUser(Call& call);
 int DeleteUser(Call& call);
 int GetUser(Call& call);
@@ -51,12 +51,12 @@ int RevokePermission(Call& call);
 int LockCommand(Call& call);
 int StandForElection(Call& call);
 int MakeMirror(Call& call);
-int JudgePerformance(Call& call);
-int JudgeMemory(Call& call);
+int CheckPerfCommand(Call& call);
+int CheckDataScaleCommand(Call& call);
 
 // snapshots.cc
 int SaveSnapshot(Call& call);
-int TellSnapshot(Call& call);
+int ShowSnapshotStatus(Call& call);
 int RestoreSnapshot(Call& call);
 int DefragmentDirectory(Call& call);
 int RefuseBackup(Call& call);

@@ -18,7 +18,7 @@ namespace quorate::cli::etcdctl {
 namespace {
 
 // With --cluster the client addresses of all members.
-Result<std::vector<std::string>> EndpointsToAsk(const Call& call) {
+Result<std::vector<std::string>> TargetEndpoints(const Call& call) {
   std::vector<std::string> endpoints;
   if (!call.flags.Is("cluster")) {
     for (const std::string_view endpoint : SplitList(call.connection.endpoints)) endpoints.emplace_back(endpoint);
@@ -37,27 +37,27 @@ Result<std::vector<std::string>> EndpointsToAsk(const Call& call) {
   return endpoints;
 }
 
-template <class Answer>
-struct Asked {
+template <class Response>
+struct EndpointResponse {
   std::string endpoint;
-  Result<Answer> answer;
+  Result<Response> response;
 };
 
 // One after another.
-template <class Answer>
-Result<std::vector<Asked<Answer>>> AskEndpoints(Call& call,
-                                                const std::function<Result<Answer>(client::EtcdClient& client)>& ask) {
-  const Result<std::vector<std::string>> endpoints = EndpointsToAsk(call);
+template <class Response>
+Result<std::vector<EndpointResponse<Response>>> QueryEndpoints(Call& call,
+                                                const std::function<Result<Response>(client::EtcdClient& client)>& query) {
+  const Result<std::vector<std::string>> endpoints = TargetEndpoints(call);
   if (!endpoints.ok()) return endpoints.status();
-  std::vector<Asked<Answer>> asked;
+  std::vector<EndpointResponse<Response>> responses;
   for (const std::string& endpoint : *endpoints) {
     ConnectionArguments one = call.connection;
     one.endpoints = endpoint;
     const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(one);
     if (!client.ok()) return client.status();
-    asked.push_back({endpoint, ask(**client)});
+    responses.push_back({endpoint, query(**client)});
   }
-  return asked;
+  return responses;
 }
 
 struct Health {
@@ -125,8 +125,8 @@ int PrintHealths(const std::string& form, const std::vector<Health>& all) {
 }
 
 // {"Endpoint":"...","Status":{...}}
-std::string NamedJson(const std::string& endpoint, const char* what, const google::protobuf::Message& answer) {
-  return "{\"Endpoint\":" + JsonString(endpoint) + ",\"" + what + "\":" + EtcdJson(answer) + "}";
+std::string NamedJson(const std::string& endpoint, const char* what, const google::protobuf::Message& response) {
+  return "{\"Endpoint\":" + JsonString(endpoint) + ",\"" + what + "\":" + EtcdJson(response) + "}";
 }
 
 // What a client of etcd 3.5 does not know it does not show.
@@ -139,9 +139,9 @@ etcdserverpb::StatusResponse Known(etcdserverpb::StatusResponse status) {
 
 }  // namespace
 
-int TellHealth(Call& call) {
+int ShowEndpointHealth(Call& call) {
   if (const int exit = ReadConnection(call); exit != 0) return exit;
-  const Result<std::vector<std::string>> endpoints = EndpointsToAsk(call);
+  const Result<std::vector<std::string>> endpoints = TargetEndpoints(call);
   if (!endpoints.ok()) return Refuse(kExitError, endpoints.status().message());
   std::vector<std::future<Health>> examined;
   for (const std::string& endpoint : *endpoints) {
@@ -157,27 +157,27 @@ int TellHealth(Call& call) {
   return exit != 0 || good ? exit : Refuse(kExitError, "unhealthy cluster");
 }
 
-int TellStatus(Call& call) {
+int ShowEndpointStatus(Call& call) {
   if (const int exit = ReadConnection(call); exit != 0) return exit;
-  const auto asked = AskEndpoints<etcdserverpb::StatusResponse>(
+  const auto responses = QueryEndpoints<etcdserverpb::StatusResponse>(
       call, [](client::EtcdClient& client) { return client.MemberStatus(); });
-  if (!asked.ok()) return Refuse(kExitError, asked.status().message());
+  if (!responses.ok()) return Refuse(kExitError, responses.status().message());
   const std::string& form = call.connection.write_out;
   std::vector<std::vector<std::string>> rows;
   std::vector<std::string> json;
   int exit = 0;
-  for (const auto& [endpoint, answer] : *asked) {
-    if (!answer.ok()) {
+  for (const auto& [endpoint, response] : *responses) {
+    if (!response.ok()) {
       std::fflush(stdout);
       std::fprintf(stderr, "Failed to get the status of endpoint %s (%s)\n", endpoint.c_str(),
-                   EtcdctlWords(answer.status()).c_str());
+                   EtcdctlWords(response.status()).c_str());
       exit = kExitError;
       continue;
     }
-    rows.push_back(StatusRow(endpoint, *answer));
-    json.push_back(NamedJson(endpoint, "Status", Known(*answer)));
+    rows.push_back(StatusRow(endpoint, *response));
+    json.push_back(NamedJson(endpoint, "Status", Known(*response)));
     if (form == "simple") PrintLine(Joined(rows.back(), ", "));
-    if (form == "fields") PrintLine(StatusFields(endpoint, *answer));
+    if (form == "fields") PrintLine(StatusFields(endpoint, *response));
   }
   if (form == "protobuf") return RefuseForm(form);
   if (form == "json") PrintLine("[" + Joined(json, ",") + "]");
@@ -189,58 +189,58 @@ int TellStatus(Call& call) {
   return exit;
 }
 
-int TellHashes(Call& call) {
+int ShowEndpointHashKv(Call& call) {
   if (const int exit = ReadConnection(call); exit != 0) return exit;
-  const auto asked = AskEndpoints<etcdserverpb::HashKVResponse>(call, [&](client::EtcdClient& client) {
+  const auto responses = QueryEndpoints<etcdserverpb::HashKVResponse>(call, [&](client::EtcdClient& client) {
     etcdserverpb::HashKVRequest request;
     request.set_revision(call.flags.Int("rev"));
     Result<etcdserverpb::HashKVResponse> hash = client.HashKv(request);
     if (hash.ok()) hash->clear_hash_revision();  // etcd 3.6's
     return hash;
   });
-  if (!asked.ok()) return Refuse(kExitError, asked.status().message());
+  if (!responses.ok()) return Refuse(kExitError, responses.status().message());
   const std::string& form = call.connection.write_out;
   std::vector<std::vector<std::string>> rows;
   std::vector<std::string> json;
   Status failure;
-  for (const auto& [endpoint, answer] : *asked) {
-    if (!answer.ok()) {
-      failure = answer.status();
+  for (const auto& [endpoint, response] : *responses) {
+    if (!response.ok()) {
+      failure = response.status();
       std::fflush(stdout);
       std::fprintf(stderr, "Failed to get the hash of endpoint %s (%s)\n", endpoint.c_str(),
                    EtcdctlWords(failure).c_str());
       continue;
     }
-    rows.push_back({endpoint, std::to_string(answer->hash())});
-    json.push_back(NamedJson(endpoint, "HashKV", *answer));
+    rows.push_back({endpoint, std::to_string(response->hash())});
+    json.push_back(NamedJson(endpoint, "HashKV", *response));
     if (form == "simple") PrintLine(Joined(rows.back(), ", "));
     if (form == "fields") {
-      PrintLine(EtcdFields(answer->header()) + FieldLine("Endpoint", GoQuoted(endpoint)) +
+      PrintLine(EtcdFields(response->header()) + FieldLine("Endpoint", GoQuoted(endpoint)) +
                 FieldLine("Hash", rows.back()[1]));
     }
   }
   if (form == "protobuf") return RefuseForm(form);
   if (form == "json") PrintLine("[" + Joined(json, ",") + "]");
   if (form == "table") PrintTable({"endpoint", "hash"}, rows);
-  return failure.ok() ? 0 : RefuseAnswer(failure);
+  return failure.ok() ? 0 : ReportRpcError(failure);
 }
 
 int Defragment(Call& call) {
   if (!call.flags.Text("data-dir").empty()) return DefragmentDirectory(call);
   if (const int exit = ReadConnection(call); exit != 0) return exit;
-  const auto asked = AskEndpoints<etcdserverpb::DefragmentResponse>(
+  const auto responses = QueryEndpoints<etcdserverpb::DefragmentResponse>(
       call, [](client::EtcdClient& client) { return client.Defragment(); });
-  if (!asked.ok()) return Refuse(kExitError, asked.status().message());
+  if (!responses.ok()) return Refuse(kExitError, responses.status().message());
   int exit = 0;
-  for (const auto& [endpoint, answer] : *asked) {
-    if (answer.ok()) {
+  for (const auto& [endpoint, response] : *responses) {
+    if (response.ok()) {
       PrintLine("Finished defragmenting etcd member[" + endpoint + "]");
       continue;
     }
     exit = kExitError;
     std::fflush(stdout);
     std::fprintf(stderr, "Failed to defragment etcd member[%s] (%s)\n", endpoint.c_str(),
-                 EtcdctlWords(answer.status()).c_str());
+                 EtcdctlWords(response.status()).c_str());
   }
   return exit;
 }

@@ -15,12 +15,12 @@ namespace quorate::cli {
 namespace etcdctl {
 namespace {
 
-int TellCtlVersion(Call& /*call*/) {
+int PrintEtcdctlVersion(Call& /*call*/) {
   std::printf("etcdctl version: %s\nAPI version: %s\n", Version().c_str(), ApiVersion().c_str());
   return 0;
 }
 
-int TellUtlVersion(Call& /*call*/) {
+int PrintEtcdutlVersion(Call& /*call*/) {
   std::printf("etcdutl version: %s\nAPI version: %s\n", Version().c_str(), ApiVersion().c_str());
   return 0;
 }
@@ -117,12 +117,12 @@ std::vector<Command> KeyCommands() {
       {"lease timetolive",
        "<leaseID> [options]",
        "Show how long a lease has left",
-       TellLease,
+       ShowLeaseTimeToLive,
        {{"keys", Kind::kSwitch, "false", "and its keys"}}},
       {"lease keep-alive",
        "[options] <leaseID>",
        "Renew a lease until it ends",
-       KeepLease,
+       KeepLeaseAlive,
        {{"once", Kind::kSwitch, "false", "one time only"}}},
       {"lease list", "", "List the leases", ListLeases},
   };
@@ -147,12 +147,12 @@ std::vector<Command> ClusterCommands() {
       {"member promote", "<memberID>", "Give a learner its vote", PromoteMember},
       {"move-leader", "<transferee-member-id>", "Let another member lead", MoveLeader},
       {"endpoint", "<subcommand>", "Ask each endpoint for itself", nullptr, kCluster},
-      {"endpoint health", "", "Whether it answers, and has no alarm", TellHealth},
-      {"endpoint status", "", "Version, size, leader, term and log", TellStatus},
+      {"endpoint health", "", "Whether it answers, and has no alarm", ShowEndpointHealth},
+      {"endpoint status", "", "Version, size, leader, term and log", ShowEndpointStatus},
       {"endpoint hashkv",
        "",
        "The hash of its keys' history",
-       TellHashes,
+       ShowEndpointHashKv,
        {{"rev", Kind::kInt, "0", "up to this revision; 0: all"}}},
       {"defrag",
        "",
@@ -191,12 +191,12 @@ std::vector<Command> OtherCommands() {
        StandForElection,
        {{"listen", Kind::kSwitch, "false", "look on", 'l'}}},
       {"check", "<subcommand>", "Judge the cluster"},
-      {"check perf", "[options]", "Whether it is fast enough", JudgePerformance, CheckFlags("/etcdctl-check-perf/")},
-      {"check datascale", "[options]", "How much memory data takes", JudgeMemory,
+      {"check perf", "[options]", "Whether it is fast enough", CheckPerfCommand, CheckFlags("/etcdctl-check-perf/")},
+      {"check datascale", "[options]", "How much memory data takes", CheckDataScaleCommand,
        CheckFlags("/etcdctl-check-datascale/")},
       {"snapshot", "<subcommand>", "Snapshots of the state"},
       {"snapshot save", "<filename>", "Save the state to a file", SaveSnapshot},
-      {"snapshot status", "<filename>", "Say what is in a file", TellSnapshot},
+      {"snapshot status", "<filename>", "Say what is in a file", ShowSnapshotStatus},
       {"snapshot restore", "<filename> [options]", "Make a member's directory of a file", RestoreSnapshot,
        RestoreFlags()},
       {"migrate",
@@ -207,7 +207,7 @@ std::vector<Command> OtherCommands() {
         {"no-ttl", Kind::kSwitch, "false", "taken"},
         {"transformer", Kind::kText, "", "taken"},
         {"wal-dir", Kind::kText, "", "taken"}}},
-      {"version", "", "Say which etcd this is", TellCtlVersion},
+      {"version", "", "Say which etcd this is", PrintEtcdctlVersion},
       {"completion", "", "Completion scripts for shells"},
       {"completion bash", "", "Print bash's", [](Call&) { return PrintCompletion(Etcdctl(), "bash"); }},
       {"completion zsh", "", "Print zsh's", [](Call&) { return PrintCompletion(Etcdctl(), "zsh"); }},
@@ -222,7 +222,7 @@ std::vector<Command> UserCommands() {
       {"auth", "<enable or disable>", "Whether users and permissions are asked for"},
       {"auth enable", "", "Ask for them", EnableUsers},
       {"auth disable", "", "Let everybody do everything", DisableUsers},
-      {"auth status", "", "Say whether they are asked for", TellUsers},
+      {"auth status", "", "Say whether they are asked for", ShowAuthStatus},
       {"user", "<subcommand>", "Users"},
       {"user add",
        "<user name or user:password> [options]",
@@ -287,8 +287,8 @@ Program Etcdutl() {
             RestoreSnapshot,
             RestoreFlags(),
             {"data-dir"}},
-           {"snapshot status", "<filename>", "Say what is in a file", TellSnapshot},
-           {"version", "", "Say which etcd this is", TellUtlVersion}}};
+           {"snapshot status", "<filename>", "Say what is in a file", ShowSnapshotStatus},
+           {"version", "", "Say which etcd this is", PrintEtcdutlVersion}}};
 }
 
 }  // namespace

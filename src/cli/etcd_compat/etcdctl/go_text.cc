@@ -11,7 +11,7 @@ namespace quorate::cli::etcdctl {
 namespace {
 
 // strconv's base 0: takes the prefix that says the base.
-int TakeBase(std::string_view* digits) {
+int TakeBasePrefix(std::string_view* digits) {
   constexpr std::array<std::pair<std::string_view, int>, 3> kPrefixes{{{"xX", 16}, {"oO", 8}, {"bB", 2}}};
   if (digits->size() < 2 || digits->front() != '0') return 10;
   for (const auto& [letters, base] : kPrefixes) {
@@ -30,7 +30,7 @@ Result<Number> ParseNumber(const char* function, std::string_view text, int base
   std::string_view digits = text;
   const bool negative = std::is_signed_v<Number> && digits.starts_with('-');
   if (std::is_signed_v<Number> && (negative || digits.starts_with('+'))) digits.remove_prefix(1);
-  if (base == 0) base = TakeBase(&digits);
+  if (base == 0) base = TakeBasePrefix(&digits);
   if (digits.empty() || digits.front() == '-') return wrong("invalid syntax");
   const std::string number = (negative ? "-" : "") + std::string(digits);
   Number value = 0;

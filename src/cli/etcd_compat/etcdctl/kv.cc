@@ -178,7 +178,7 @@ int GetKeys(Call& call) {
   if (!request.ok()) return RefuseRequest(request.status());
   return WithClient(call, [&](client::EtcdClient& client) {
     const Result<etcdserverpb::RangeResponse> found = client.Range(*request);
-    if (!found.ok()) return RefuseAnswer(found.status());
+    if (!found.ok()) return ReportRpcError(found.status());
     if (request->count_only() && call.connection.write_out != "fields") {
       return Refuse(kExitBadArguments, "--count-only is only for `--write-out=fields`");
     }
@@ -186,7 +186,7 @@ int GetKeys(Call& call) {
     if (values_only && call.connection.write_out != "simple") {
       return Refuse(kExitBadArguments, "print-value-only is only for `--write-out=simple`");
     }
-    return Show(call, found, [&](const auto& answer) { Print(answer, StyleOf(call, values_only)); });
+    return PrintResponse(call, found, [&](const auto& response) { Print(response, StyleOf(call, values_only)); });
   });
 }
 
@@ -200,7 +200,7 @@ int PutKey(Call& call) {
   const Result<etcdserverpb::PutRequest> request = PutOf(call.flags, call.arguments, value);
   if (!request.ok()) return RefuseRequest(request.status());
   return WithClient(call, [&](client::EtcdClient& client) {
-    return Show(call, client.Put(*request), [&](const auto& answer) { Print(answer, StyleOf(call)); });
+    return PrintResponse(call, client.Put(*request), [&](const auto& response) { Print(response, StyleOf(call)); });
   });
 }
 
@@ -208,7 +208,7 @@ int DeleteKeys(Call& call) {
   const Result<etcdserverpb::DeleteRangeRequest> request = DeleteOf(call.flags, call.arguments);
   if (!request.ok()) return RefuseRequest(request.status());
   return WithClient(call, [&](client::EtcdClient& client) {
-    return Show(call, client.DeleteRange(*request), [&](const auto& answer) { Print(answer, StyleOf(call)); });
+    return PrintResponse(call, client.DeleteRange(*request), [&](const auto& response) { Print(response, StyleOf(call)); });
   });
 }
 
@@ -221,7 +221,7 @@ int CompactKeys(Call& call) {
     request.set_revision(*revision);
     request.set_physical(call.flags.Is("physical"));
     const Status compacted = client.Compact(request).status();
-    if (!compacted.ok()) return RefuseAnswer(compacted);
+    if (!compacted.ok()) return ReportRpcError(compacted);
     PrintLine("compacted revision " + std::to_string(*revision));
     return 0;
   });

@@ -14,23 +14,23 @@ namespace quorate::cli::etcdctl {
 namespace {
 
 // Runs `ask` with the one argument as a lease's id.
-template <class Ask>
-int WithLease(Call& call, const char* needs, Ask ask, double timeout_seconds = 0) {
+template <class Handler>
+int WithLease(Call& call, const char* needs, Handler handler, double timeout_seconds = 0) {
   if (call.arguments.size() != 1) return Refuse(kExitBadArguments, needs);
   const Result<std::int64_t> id = ParseInt(call.arguments[0], 16);
   if (!id.ok()) {
     return Refuse(kExitBadArguments, "bad lease ID arg (" + id.status().message() + "), expecting ID in Hex");
   }
   return WithClient(
-      call, [&](client::EtcdClient& client) { return ask(client, *id); }, timeout_seconds);
+      call, [&](client::EtcdClient& client) { return handler(client, *id); }, timeout_seconds);
 }
 
 // etcdctl's JSON of most of these is not that of the message.
-template <class Answer, class Simple>
-int ShowLease(const Call& call, const Result<Answer>& answer, Simple simple, int exit = kExitError,
+template <class Response, class Simple>
+int ShowLease(const Call& call, const Result<Response>& response, Simple simple, int exit = kExitError,
               const std::string& failed = {}) {
-  if (!answer.ok() || call.connection.write_out != "json") return Show(call, answer, simple, exit, failed);
-  PrintLine(LeaseEtcdJson(*answer));
+  if (!response.ok() || call.connection.write_out != "json") return PrintResponse(call, response, simple, exit, failed);
+  PrintLine(LeaseEtcdJson(*response));
   return 0;
 }
 
@@ -41,8 +41,8 @@ std::string NameOf(std::int64_t lease) {
 int ShowRenewal(const Call& call, const Result<etcdserverpb::LeaseKeepAliveResponse>& renewed) {
   return ShowLease(
       call, renewed,
-      [](const auto& answer) {
-        PrintLine(NameOf(answer.id()) + " keepalived with TTL(" + std::to_string(answer.ttl()) + ")");
+      [](const auto& response) {
+        PrintLine(NameOf(response.id()) + " keepalived with TTL(" + std::to_string(response.ttl()) + ")");
       },
       kExitBadConnection);
 }
@@ -68,12 +68,12 @@ int RevokeLease(Call& call) {
     etcdserverpb::LeaseRevokeRequest request;
     request.set_id(id);
     const auto simple = [&](const auto&) { PrintLine(NameOf(id) + " revoked"); };
-    return Show(call, client.LeaseRevoke(request), simple, kExitError, "failed to revoke lease");
+    return PrintResponse(call, client.LeaseRevoke(request), simple, kExitError, "failed to revoke lease");
   });
 }
 
-int TellLease(Call& call) {
-  const auto ask = [&](client::EtcdClient& client, std::int64_t id) {
+int ShowLeaseTimeToLive(Call& call) {
+  const auto handler = [&](client::EtcdClient& client, std::int64_t id) {
     const bool keys = call.flags.Is("keys");
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(id);
@@ -81,13 +81,13 @@ int TellLease(Call& call) {
     const auto simple = [&](const auto& lease) { PrintLine(TimeToLiveText(lease, keys)); };
     return ShowLease(call, client.LeaseTimeToLive(request), simple, kExitBadConnection);
   };
-  return WithLease(call, "lease timetolive command needs lease ID as argument", ask);
+  return WithLease(call, "lease timetolive command needs lease ID as argument", handler);
 }
 
 // Without --once three times in each TTL, until the lease has ended.
-int KeepLease(Call& call) {
+int KeepLeaseAlive(Call& call) {
   const bool once = call.flags.Is("once");
-  const auto ask = [&](client::EtcdClient& client, std::int64_t id) {
+  const auto handler = [&](client::EtcdClient& client, std::int64_t id) {
     for (;;) {
       const Result<etcdserverpb::LeaseKeepAliveResponse> renewed = client.LeaseKeepAliveOnce(id);
       if (renewed.ok() && renewed->ttl() <= 0) {
@@ -101,7 +101,7 @@ int KeepLease(Call& call) {
       std::this_thread::sleep_for(std::chrono::seconds(std::max<std::int64_t>(renewed->ttl(), 1)) / 3.0);
     }
   };
-  return WithLease(call, "lease keep-alive command needs lease ID as argument", ask, once ? 0 : kForever);
+  return WithLease(call, "lease keep-alive command needs lease ID as argument", handler, once ? 0 : kForever);
 }
 
 int ListLeases(Call& call) {

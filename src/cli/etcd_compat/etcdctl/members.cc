@@ -17,9 +17,9 @@ std::vector<std::string> Urls(const google::protobuf::RepeatedPtrField<std::stri
   return {urls.begin(), urls.end()};
 }
 
-std::vector<std::vector<std::string>> Rows(const etcdserverpb::MemberListResponse& answer) {
+std::vector<std::vector<std::string>> Rows(const etcdserverpb::MemberListResponse& response) {
   std::vector<std::vector<std::string>> rows;
-  for (const etcdserverpb::Member& member : answer.members()) {
+  for (const etcdserverpb::Member& member : response.members()) {
     rows.push_back({Hex(member.id()), member.name().empty() ? "unstarted" : "started", member.name(),
                     Joined(Urls(member.peerurls()), ","), Joined(Urls(member.clienturls()), ","),
                     member.islearner() ? "true" : "false"});
@@ -34,20 +34,20 @@ std::string Texts(const google::protobuf::RepeatedPtrField<std::string>& texts) 
 }
 
 // --hex is about ids here, and has a form of its own.
-std::string HexJson(const etcdserverpb::MemberListResponse& answer) {
+std::string HexJson(const etcdserverpb::MemberListResponse& response) {
   std::string members;
-  for (const etcdserverpb::Member& member : answer.members()) {
+  for (const etcdserverpb::Member& member : response.members()) {
     members += (members.empty() ? "" : ",") + ("{\"ID\":\"" + Hex(member.id()) + "\",\"name\":") +
                JsonString(member.name()) + ",\"peerURLs\":" + Texts(member.peerurls()) +
                ",\"clientURLS\":" + Texts(member.clienturls()) + "}";
   }
-  return "{\"header\":{\"cluster_id\":\"" + Hex(answer.header().cluster_id()) + "\",\"member_id\":\"" +
-         Hex(answer.header().member_id()) + "\",\"raft_term\":" + std::to_string(answer.header().raft_term()) + "}" +
+  return "{\"header\":{\"cluster_id\":\"" + Hex(response.header().cluster_id()) + "\",\"member_id\":\"" +
+         Hex(response.header().member_id()) + "\",\"raft_term\":" + std::to_string(response.header().raft_term()) + "}" +
          (members.empty() ? "" : ",\"members\":[" + members + "]") + "}";
 }
 
 // "Member ID removed from cluster ID", each id in sixteen places.
-void SayDone(std::uint64_t id, const char* done, const etcdserverpb::ResponseHeader& header) {
+void PrintMemberChange(std::uint64_t id, const char* done, const etcdserverpb::ResponseHeader& header) {
   const auto padded = [](std::uint64_t number) {
     const std::string hex = Hex(number);
     return std::string(16 - hex.size(), ' ') + hex;
@@ -56,14 +56,14 @@ void SayDone(std::uint64_t id, const char* done, const etcdserverpb::ResponseHea
 }
 
 // Runs `ask` with the one argument as a member's id.
-template <class Ask>
-int WithMember(Call& call, Ask ask) {
+template <class Handler>
+int WithMember(Call& call, Handler handler) {
   if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "member ID is not provided");
   const Result<std::uint64_t> id = ParseUint(call.arguments[0], 16);
   if (!id.ok()) {
     return Refuse(kExitBadArguments, "bad member ID arg (" + id.status().message() + "), expecting ID in Hex");
   }
-  return ask(*id);
+  return handler(*id);
 }
 
 Status CheckPeerUrl(const std::string& url) {
@@ -91,7 +91,7 @@ Status AddPeerUrls(const std::string& urls, Request* request) {
 }
 
 // What an etcd's start script reads.
-void SayHowToStart(const std::string& name, const std::string& urls, const etcdserverpb::MemberAddResponse& added) {
+void PrintNewMemberEnvironment(const std::string& name, const std::string& urls, const etcdserverpb::MemberAddResponse& added) {
   std::vector<std::string> cluster;
   for (const etcdserverpb::Member& member : added.members()) {
     const std::string& known = member.id() == added.member().id() ? name : member.name();
@@ -119,8 +119,8 @@ int ListMembers(Call& call) {
       PrintLine(HexJson(*members));
       return 0;
     }
-    return Show(call, members, [](const auto& answer) {
-      for (const std::vector<std::string>& row : Rows(answer)) PrintLine(Joined(row, ", "));
+    return PrintResponse(call, members, [](const auto& response) {
+      for (const std::vector<std::string>& row : Rows(response)) PrintLine(Joined(row, ", "));
     });
   });
 }
@@ -140,9 +140,9 @@ int AddMember(Call& call) {
     etcdserverpb::MemberAddRequest request;
     if (const Status wrong = AddPeerUrls(urls, &request); !wrong.ok()) return Refuse(kExitError, wrong.message());
     request.set_islearner(call.flags.Is("learner"));
-    return Show(call, client.MemberAdd(request), [&](const auto& added) {
-      SayDone(added.member().id(), "added to", added.header());
-      SayHowToStart(call.arguments[0], urls, added);
+    return PrintResponse(call, client.MemberAdd(request), [&](const auto& added) {
+      PrintMemberChange(added.member().id(), "added to", added.header());
+      PrintNewMemberEnvironment(call.arguments[0], urls, added);
     });
   });
 }
@@ -152,8 +152,8 @@ int RemoveMember(Call& call) {
     return WithClient(call, [&](client::EtcdClient& client) {
       etcdserverpb::MemberRemoveRequest request;
       request.set_id(id);
-      return Show(call, client.MemberRemove(request),
-                  [&](const auto& answer) { SayDone(id, "removed from", answer.header()); });
+      return PrintResponse(call, client.MemberRemove(request),
+                  [&](const auto& response) { PrintMemberChange(id, "removed from", response.header()); });
     });
   });
 }
@@ -166,8 +166,8 @@ int UpdateMember(Call& call) {
       etcdserverpb::MemberUpdateRequest request;
       request.set_id(id);
       if (const Status wrong = AddPeerUrls(urls, &request); !wrong.ok()) return Refuse(kExitError, wrong.message());
-      return Show(call, client.MemberUpdate(request),
-                  [&](const auto& answer) { SayDone(id, "updated in", answer.header()); });
+      return PrintResponse(call, client.MemberUpdate(request),
+                  [&](const auto& response) { PrintMemberChange(id, "updated in", response.header()); });
     });
   });
 }
@@ -177,8 +177,8 @@ int PromoteMember(Call& call) {
     return WithClient(call, [&](client::EtcdClient& client) {
       etcdserverpb::MemberPromoteRequest request;
       request.set_id(id);
-      return Show(call, client.MemberPromote(request),
-                  [&](const auto& answer) { SayDone(id, "promoted in", answer.header()); });
+      return PrintResponse(call, client.MemberPromote(request),
+                  [&](const auto& response) { PrintMemberChange(id, "promoted in", response.header()); });
     });
   });
 }
@@ -189,23 +189,23 @@ int MoveLeader(Call& call) {
   const Result<std::uint64_t> target = ParseUint(call.arguments[0], 16);
   if (!target.ok()) return Refuse(kExitBadArguments, target.status().message());
   if (const int exit = ReadConnection(call); exit != 0) return exit;
-  std::vector<std::string> asked;
+  std::vector<std::string> tried;
   for (const std::string_view endpoint : SplitList(call.connection.endpoints)) {
-    asked.emplace_back(endpoint);
+    tried.emplace_back(endpoint);
     ConnectionArguments one = call.connection;
-    one.endpoints = asked.back();
+    one.endpoints = tried.back();
     const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(one);
     if (!client.ok()) return Refuse(kExitBadArguments, client.status().message());
     const Result<etcdserverpb::StatusResponse> status = (*client)->MemberStatus();
-    if (!status.ok()) return RefuseAnswer(status.status());
+    if (!status.ok()) return ReportRpcError(status.status());
     const std::uint64_t leader = status->leader();
     if (status->header().member_id() != leader) continue;
     etcdserverpb::MoveLeaderRequest request;
     request.set_targetid(*target);
-    return Show(call, (*client)->MoveLeader(request),
+    return PrintResponse(call, (*client)->MoveLeader(request),
                 [&](const auto&) { PrintLine("Leadership transferred from " + Hex(leader) + " to " + Hex(*target)); });
   }
-  return Refuse(kExitBadArguments, "no leader endpoint given at [" + Joined(asked, " ") + "]");
+  return Refuse(kExitBadArguments, "no leader endpoint given at [" + Joined(tried, " ") + "]");
 }
 
 }  // namespace quorate::cli::etcdctl

@@ -11,7 +11,7 @@
 namespace quorate::cli::etcdctl {
 namespace {
 
-int Judge(Call& call, int (*judge)(const CheckArguments& arguments)) {
+int RunCheckCommand(Call& call, int (*check)(const CheckArguments& arguments)) {
   CheckArguments arguments;
   arguments.load = call.flags.Text("load");
   for (const auto& [word, letter] : {std::pair{"small", "s"}, {"medium", "m"}, {"large", "l"}, {"xLarge", "xl"}}) {
@@ -25,7 +25,7 @@ int Judge(Call& call, int (*judge)(const CheckArguments& arguments)) {
   arguments.prefix = call.flags.Text("prefix");
   arguments.auto_compact = call.flags.Is("auto-compact");
   arguments.auto_defrag = call.flags.Is("auto-defrag");
-  return judge(arguments);
+  return check(arguments);
 }
 
 }  // namespace
@@ -84,12 +84,12 @@ int MakeMirror(Call& call) {
   return RunMirror(arguments);
 }
 
-int JudgePerformance(Call& call) {
-  return Judge(call, CheckPerf);
+int CheckPerfCommand(Call& call) {
+  return RunCheckCommand(call, CheckPerf);
 }
 
-int JudgeMemory(Call& call) {
-  return Judge(call, CheckDataScale);
+int CheckDataScaleCommand(Call& call) {
+  return RunCheckCommand(call, CheckDataScale);
 }
 
 }  // namespace quorate::cli::etcdctl

@@ -36,7 +36,7 @@ int ReadVariables(Flags& flags) {
   return 0;
 }
 
-void TellSettings(const Flags& flags) {
+void PrintDebugSettings(const Flags& flags) {
   for (const Flag& flag : flags.known()) {
     const std::string& value = flags.Text(flag.name);
     std::fprintf(stderr, "%s=%s\n", VariableOf(flag.name).c_str(),
@@ -68,7 +68,7 @@ int RefuseForm(const std::string& form) {
   return Refuse(kExitBadFeature, form + " not supported as output format");
 }
 
-int RefuseAnswer(const Status& status, int exit, const std::string& failed) {
+int ReportRpcError(const Status& status, int exit, const std::string& failed) {
   const std::string words = EtcdctlWords(status);
   if (words.find("authentication failed") != std::string::npos) return Refuse(kExitBadConnection, words);
   return Refuse(exit, failed.empty() ? words : failed + " (" + words + ")");
@@ -77,7 +77,7 @@ int RefuseAnswer(const Status& status, int exit, const std::string& failed) {
 int ReadConnection(Call& call) {
   Flags& flags = call.flags;
   if (const int exit = ReadVariables(flags); exit != 0) return exit;
-  if (flags.Is("debug")) TellSettings(flags);
+  if (flags.Is("debug")) PrintDebugSettings(flags);
   if (!flags.Text("discovery-srv").empty()) {
     return Refuse(kExitBadFeature,
                   "--discovery-srv is not supported: name the members in --endpoints or ETCDCTL_ENDPOINTS");

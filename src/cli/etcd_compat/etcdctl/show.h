@@ -21,17 +21,17 @@ inline constexpr double kForever = 1e6;
 int WithClient(Call& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds = 0);
 
 // What a call ended with; who is not let in at all ends with 2.
-int RefuseAnswer(const Status& status, int exit = kExitError, const std::string& failed = {});
+int ReportRpcError(const Status& status, int exit = kExitError, const std::string& failed = {});
 int RefuseForm(const std::string& form);
 
 // The answer is printed by `simple` or as a whole message; a failure with `exit`, behind `failed` if that is not empty.
-template <class Answer, class Simple>
-int Show(const Call& call, const Result<Answer>& answer, Simple simple, int exit = kExitError,
+template <class Response, class Simple>
+int PrintResponse(const Call& call, const Result<Response>& response, Simple simple, int exit = kExitError,
          const std::string& failed = {}) {
-  if (!answer.ok()) return RefuseAnswer(answer.status(), exit, failed);
+  if (!response.ok()) return ReportRpcError(response.status(), exit, failed);
   const std::string& form = call.connection.write_out;
   if (form == "table") return RefuseForm(form);
-  if (!PrintMessage(*answer, call.connection)) simple(*answer);
+  if (!PrintMessage(*response, call.connection)) simple(*response);
   return 0;
 }
 

@@ -100,14 +100,14 @@ int SaveSnapshot(Call& call) {
                                           Joined({endpoints.begin(), endpoints.end()}, " ") + "]");
     }
     const Status saved = SaveEtcdSnapshot(client, path);
-    if (!saved.ok()) return RefuseAnswer(saved, kExitInterrupted);
+    if (!saved.ok()) return ReportRpcError(saved, kExitInterrupted);
     PrintLine("Snapshot saved at " + path);
     return 0;
   };
   return WithClient(call, save, limited ? 0 : kSilenceSeconds);
 }
 
-int TellSnapshot(Call& call) {
+int ShowSnapshotStatus(Call& call) {
   if (call.arguments.size() != 1) return Refuse(kExitBadArguments, "snapshot status requires exactly one argument");
   const std::string& path = call.arguments[0];
   struct stat found = {};

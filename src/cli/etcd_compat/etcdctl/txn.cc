@@ -144,8 +144,8 @@ Status ReadRequest(const std::string& line, RequestOp* op) {
 
 // The lines of one part, up to its blank one.
 template <class Read>
-Status ReadPart(bool ask, const char* prompt, Read read) {
-  if (ask) PrintLine(prompt);
+Status ReadPart(bool interactive, const char* prompt, Read read) {
+  if (interactive) PrintLine(prompt);
   std::fflush(stdout);
   for (;;) {
     const std::optional<Result<std::string>> typed = ReadLine();
@@ -157,14 +157,14 @@ Status ReadPart(bool ask, const char* prompt, Read read) {
   }
 }
 
-Result<etcdserverpb::TxnRequest> ReadTxn(bool ask) {
+Result<etcdserverpb::TxnRequest> ReadTxn(bool interactive) {
   etcdserverpb::TxnRequest txn;
   RETURN_IF_ERROR(
-      ReadPart(ask, "compares:", [&](const std::string& line) { return ReadCompare(line, txn.add_compare()); }));
-  RETURN_IF_ERROR(ReadPart(ask, "success requests (get, put, del):", [&](const std::string& line) {
+      ReadPart(interactive, "compares:", [&](const std::string& line) { return ReadCompare(line, txn.add_compare()); }));
+  RETURN_IF_ERROR(ReadPart(interactive, "success requests (get, put, del):", [&](const std::string& line) {
     return ReadRequest(line, txn.add_success());
   }));
-  RETURN_IF_ERROR(ReadPart(ask, "failure requests (get, put, del):", [&](const std::string& line) {
+  RETURN_IF_ERROR(ReadPart(interactive, "failure requests (get, put, del):", [&](const std::string& line) {
     return ReadRequest(line, txn.add_failure());
   }));
   return txn;
@@ -204,7 +204,7 @@ int RunTxn(Call& call) {
   return WithClient(call, [&](client::EtcdClient& client) {
     const Result<etcdserverpb::TxnRequest> txn = ReadTxn(call.flags.Is("interactive"));
     if (!txn.ok()) return RefuseInput(txn.status());
-    return Show(call, client.Txn(*txn), [&](const auto& answer) { Print(answer, {.hex = call.connection.hex}); });
+    return PrintResponse(call, client.Txn(*txn), [&](const auto& response) { Print(response, {.hex = call.connection.hex}); });
   });
 }
 

@@ -16,30 +16,30 @@ namespace {
 
 const std::string kNoEnd(1, '\0');  // also the least key
 
-template <class Answer>
-Result<Answer> Ask(client::EtcdClient& client, const char* method, const google::protobuf::MessageLite& request,
+template <class Response>
+Result<Response> InvokeAuth(client::EtcdClient& client, const char* method, const google::protobuf::MessageLite& request,
                    bool reads = false) {
-  Answer answer;
-  const Status asked = client.Auth(method, request, &answer, reads);
-  if (!asked.ok()) return asked;
-  return answer;
+  Response response;
+  const Status status = client.Auth(method, request, &response, reads);
+  if (!status.ok()) return status;
+  return response;
 }
 
 // Asks and says `done`.
-template <class Answer>
+template <class Response>
 int Change(Call& call, const char* method, const google::protobuf::MessageLite& request, const std::string& done) {
   return WithClient(call, [&](client::EtcdClient& client) {
-    return Show(call, Ask<Answer>(client, method, request), [&](const auto&) { PrintLine(done); });
+    return PrintResponse(call, InvokeAuth<Response>(client, method, request), [&](const auto&) { PrintLine(done); });
   });
 }
 
 // Asks for what etcdctl does not print with `-w fields`.
-template <class Answer, class Simple>
-int Tell(Call& call, const char* method, const google::protobuf::MessageLite& request, Simple simple) {
+template <class Response, class Simple>
+int RunAuthQuery(Call& call, const char* method, const google::protobuf::MessageLite& request, Simple simple) {
   return WithClient(call, [&](client::EtcdClient& client) {
-    const Result<Answer> answer = Ask<Answer>(client, method, request, true);
-    if (answer.ok() && call.connection.write_out == "fields") return RefuseForm("fields");
-    return Show(call, answer, simple);
+    const Result<Response> response = InvokeAuth<Response>(client, method, request, true);
+    if (response.ok() && call.connection.write_out == "fields") return RefuseForm("fields");
+    return PrintResponse(call, response, simple);
   });
 }
 
@@ -73,8 +73,8 @@ Result<Keys> PermittedKeys(const Call& call, std::size_t at) {
   return Keys{key, with_end ? call.arguments[at + 1] : ""};
 }
 
-int PrintAlarms(const Call& call, const Result<etcdserverpb::AlarmResponse>& answer) {
-  return Show(call, answer, [](const auto& alarms) {
+int PrintAlarms(const Call& call, const Result<etcdserverpb::AlarmResponse>& response) {
+  return PrintResponse(call, response, [](const auto& alarms) {
     for (const auto& alarm : alarms.alarms()) {
       PrintLine("memberID:" + std::to_string(alarm.memberid()) +
                 " alarm:" + etcdserverpb::AlarmType_Name(alarm.alarm()) + " ");
@@ -99,7 +99,7 @@ int EnableUsers(Call& call) {
   if (!HasCount(call, 0)) return WantsNone("auth enable");
   return WithClient(call, [](client::EtcdClient& client) {
     const Status enabled = EnableAuth(client);
-    if (!enabled.ok()) return RefuseAnswer(enabled);
+    if (!enabled.ok()) return ReportRpcError(enabled);
     PrintLine("Authentication Enabled");
     return 0;
   });
@@ -109,16 +109,16 @@ int DisableUsers(Call& call) {
   if (!HasCount(call, 0)) return WantsNone("auth disable");
   return WithClient(call, [](client::EtcdClient& client) {
     const Status disabled =
-        Ask<etcdserverpb::AuthDisableResponse>(client, "AuthDisable", etcdserverpb::AuthDisableRequest()).status();
-    if (!disabled.ok()) return RefuseAnswer(disabled);
+        InvokeAuth<etcdserverpb::AuthDisableResponse>(client, "AuthDisable", etcdserverpb::AuthDisableRequest()).status();
+    if (!disabled.ok()) return ReportRpcError(disabled);
     PrintLine("Authentication Disabled");
     return 0;
   });
 }
 
-int TellUsers(Call& call) {
+int ShowAuthStatus(Call& call) {
   if (!HasCount(call, 0)) return WantsNone("auth status");
-  return Tell<etcdserverpb::AuthStatusResponse>(
+  return RunAuthQuery<etcdserverpb::AuthStatusResponse>(
       call, "AuthStatus", etcdserverpb::AuthStatusRequest(), [](const auto& status) {
         PrintLine(std::string("Authentication Status: ") + (status.enabled() ? "true" : "false"));
         PrintLine("AuthRevision: " + std::to_string(status.authrevision()));
@@ -161,22 +161,22 @@ int GetUser(Call& call) {
   etcdserverpb::AuthUserGetRequest request;
   request.set_name(name);
   if (!call.flags.Is("detail")) {
-    return Tell<etcdserverpb::AuthUserGetResponse>(call, "UserGet", request, [&](const auto& user) {
+    return RunAuthQuery<etcdserverpb::AuthUserGetResponse>(call, "UserGet", request, [&](const auto& user) {
       std::string roles;
       for (const std::string& role : user.roles()) roles += " " + role;
       PrintLine("User: " + name + "\nRoles:" + roles);
     });
   }
   return WithClient(call, [&](client::EtcdClient& client) {
-    const auto user = Ask<etcdserverpb::AuthUserGetResponse>(client, "UserGet", request, true);
-    if (!user.ok()) return RefuseAnswer(user.status());
+    const auto user = InvokeAuth<etcdserverpb::AuthUserGetResponse>(client, "UserGet", request, true);
+    if (!user.ok()) return ReportRpcError(user.status());
     PrintLine("User: " + name);
     for (const std::string& role : user->roles()) {
       PrintLine("");
       etcdserverpb::AuthRoleGetRequest of;
       of.set_role(role);
-      const int exit = Show(call, Ask<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", of, true),
-                            [&](const auto& answer) { PrintRole(role, answer, false); });
+      const int exit = PrintResponse(call, InvokeAuth<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", of, true),
+                            [&](const auto& response) { PrintRole(role, response, false); });
       if (exit != 0) return exit;
     }
     return 0;
@@ -185,7 +185,7 @@ int GetUser(Call& call) {
 
 int ListUsers(Call& call) {
   if (!HasCount(call, 0)) return Refuse(kExitBadArguments, "user list command requires no arguments");
-  return Tell<etcdserverpb::AuthUserListResponse>(call, "UserList", etcdserverpb::AuthUserListRequest(),
+  return RunAuthQuery<etcdserverpb::AuthUserListResponse>(call, "UserList", etcdserverpb::AuthUserListRequest(),
                                                   [](const auto& list) {
                                                     for (const std::string& name : list.users()) PrintLine(name);
                                                   });
@@ -244,7 +244,7 @@ int GetRole(Call& call) {
   etcdserverpb::AuthRoleGetRequest request;
   request.set_role(call.arguments[0]);
   return WithClient(call, [&](client::EtcdClient& client) {
-    return Show(call, Ask<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", request, true),
+    return PrintResponse(call, InvokeAuth<etcdserverpb::AuthRoleGetResponse>(client, "RoleGet", request, true),
                 [&](const auto& role) { PrintRole(request.role(), role, false); });
   });
 }
@@ -252,8 +252,8 @@ int GetRole(Call& call) {
 int ListRoles(Call& call) {
   if (!HasCount(call, 0)) return Refuse(kExitBadArguments, "role list command requires no arguments");
   return WithClient(call, [&](client::EtcdClient& client) {
-    return Show(call,
-                Ask<etcdserverpb::AuthRoleListResponse>(client, "RoleList", etcdserverpb::AuthRoleListRequest(), true),
+    return PrintResponse(call,
+                InvokeAuth<etcdserverpb::AuthRoleListResponse>(client, "RoleList", etcdserverpb::AuthRoleListRequest(), true),
                 [](const auto& list) {
                   for (const std::string& name : list.roles()) PrintLine(name);
                 });

@@ -83,7 +83,7 @@ void RunOnEvents(const Watch& watch, const etcdserverpb::WatchResponse& response
 }
 
 // One answer: shown first, then the command for each of its events.
-void ShowAnswer(const Call& call, const Watch& watch, const etcdserverpb::WatchResponse& response) {
+void HandleWatchResponse(const Call& call, const Watch& watch, const etcdserverpb::WatchResponse& response) {
   static std::mutex printing;
   const std::lock_guard<std::mutex> lock(printing);
   if (response.events_size() == 0 && response.created() && !response.canceled()) return;
@@ -105,16 +105,16 @@ void ShowAnswer(const Call& call, const Watch& watch, const etcdserverpb::WatchR
 }
 
 // Until the server or Ctrl-C ends it.
-Status Follow(const Call& call, const Watch& watch, client::EtcdClient& client, const std::function<bool()>& stop) {
+Status RunWatchStream(const Call& call, const Watch& watch, client::EtcdClient& client, const std::function<bool()>& stop) {
   const auto show = [&](const etcdserverpb::WatchResponse& response) {
-    ShowAnswer(call, watch, response);
+    HandleWatchResponse(call, watch, response);
     return true;
   };
   return client.Watch(watch.create, show, stop);
 }
 
 // Each watch has a thread and a client of its own.
-int FollowLines(Call& call) {
+int RunInteractiveWatches(Call& call) {
   std::vector<std::shared_ptr<client::EtcdClient>> clients;
   for (;;) {
     const std::optional<Result<std::string>> typed = ReadLine();
@@ -142,7 +142,7 @@ int FollowLines(Call& call) {
       clients.emplace_back(*std::move(client));
       std::thread([&call, watch = *std::move(watch), client = clients.back()] {
         // It asks often enough to pass RequestProgress on. What the server said has been shown.
-        (void)Follow(call, watch, *client, [] { return false; });
+        (void)RunWatchStream(call, watch, *client, [] { return false; });
       }).detach();
     }
   }
@@ -158,15 +158,15 @@ int WatchKeys(Call& call) {
   if (call.flags.Is("interactive")) {
     const int exit = ReadConnection(call);
     call.connection.timeout_seconds = kForever;
-    return exit != 0 ? exit : FollowLines(call);
+    return exit != 0 ? exit : RunInteractiveWatches(call);
   }
   const Result<Watch> watch = ReadWatch(Flags(call.flags.known()), call.words);
   if (!watch.ok()) return Refuse(kExitBadArguments, watch.status().message());
   return WithClient(
       call,
       [&](client::EtcdClient& client) {
-        const Status ended = Follow(call, *watch, client, {});
-        if (ended.code() == StatusCode::kUnauthenticated) return RefuseAnswer(ended);
+        const Status ended = RunWatchStream(call, *watch, client, {});
+        if (ended.code() == StatusCode::kUnauthenticated) return ReportRpcError(ended);
         return Refuse(kExitInterrupted, "watch is canceled by the server");
       },
       kForever);

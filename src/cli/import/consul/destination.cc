@@ -17,10 +17,10 @@ constexpr std::uint64_t kReadTimeoutNs = 120 * kNsPerSecond;
 // The keys of those in `held` that have the same `field` as one in `wanted`.
 template <class Record>
 void AddTwins(const Rows& existing, const Rows& wanted, std::string Record::*field, std::set<RowKey>* twins) {
-  std::set<std::string> taken;
-  for (const Record& record : RecordsIn<Record>(wanted)) taken.insert(record.*field);
+  std::set<std::string> desired_values;
+  for (const Record& record : RecordsIn<Record>(wanted)) desired_values.insert(record.*field);
   for (const Record& record : RecordsIn<Record>(existing)) {
-    if (taken.contains(record.*field)) twins->insert(RowKeyOf(record));
+    if (desired_values.contains(record.*field)) twins->insert(RowKeyOf(record));
   }
 }
 

@@ -25,7 +25,7 @@ constexpr std::uint64_t kRenewEveryNs = kNsPerSecond;
 constexpr std::uint64_t kRestNs = 500'000'000;  // for so long nobody may write before a switch
 constexpr std::size_t kNamesShown = 10;
 
-void TellOperator(const std::string& text) {
+void PrintNotice(const std::string& text) {
   std::fprintf(stderr, "%s\n", Printable(text).c_str());
 }
 
@@ -53,12 +53,12 @@ Result<Datacenter> Meet(Servers& servers, const std::string& token_flag) {
   return Datacenter{api::Input(*self)["Config"]["Datacenter"].Text(), has_acls};
 }
 
-void TellNames(const std::string& what, const std::vector<std::string>& names) {
+void PrintNames(const std::string& what, const std::vector<std::string>& names) {
   std::string list;
   for (std::size_t i = 0; i < std::min(names.size(), kNamesShown); ++i)
     list.append(i == 0 ? "" : ", ").append(names[i]);
   if (names.size() > kNamesShown) list += " and " + std::to_string(names.size() - kNamesShown) + " more";
-  if (!names.empty()) TellOperator(what + ": " + list + ".");
+  if (!names.empty()) PrintNotice(what + ": " + list + ".");
 }
 
 class ConsulMover {
@@ -104,29 +104,29 @@ class ConsulMover {
   void FollowUntilSwitch() {
     CatchInterrupts();
     std::signal(SIGTERM, SIG_DFL);  // only a person's word switches
-    TellWhatIsLeft();
-    TellOperator("Copied and checked " + Counts() +
+    PrintUnmanagedChecks();
+    PrintNotice("Copied and checked " + Counts() +
                  "; following. To switch: keep all clients from writing, press Ctrl-C.");
-    for (int asked = 0;;) {
-      while (Interruptions() == asked) Follow();
-      asked = Interruptions();
+    for (int seen_interrupts = 0;;) {
+      while (Interruptions() == seen_interrupts) SyncChanges();
+      seen_interrupts = Interruptions();
       const Status switched = Switch();
       if (switched.ok()) return;
       behind_ = true;
-      TellOperator("No switch: " + switched.message() + ". The copy is as of index " + std::to_string(written_) +
+      PrintNotice("No switch: " + switched.message() + ". The copy is as of index " + std::to_string(written_) +
                    ". Ctrl-C tries again, Ctrl-\\ leaves it so.");
     }
   }
 
-  void Follow() {
+  void SyncChanges() {
     Pause(kRoundNs);
-    const Result<bool> changed = source_->Follow();
+    const Result<bool> changed = source_->PollChanges();
     behind_ = behind_ || (changed.ok() && *changed);
     Status status = behind_ ? Write() : Status::Ok();
     if (status.ok() && net::Reactor::NowNs() - renewed_ns_ >= kRenewEveryNs) status = Renew();
     if (status.ok()) status = OfSide("Consul", changed.status());
     if (std::exchange(troubled_, !status.ok()) || status.ok()) return;
-    TellOperator("Trying again: " + status.message() + ".");
+    PrintNotice("Trying again: " + status.message() + ".");
   }
 
   // The lists are read one after the other: they are of one moment if a second reading finds them all unchanged.
@@ -142,9 +142,9 @@ class ConsulMover {
 
   Status ReadDirectories() {
     for (const std::string& directory : arguments_.directories) {
-      const Result<std::vector<Defined>> kept = ReadChecksOfConsul(directory);
-      RETURN_IF_ERROR(kept.status());
-      for (const Defined& one : *kept) definitions_[KeyOf(one.checks.front())] = one.checks.front().definition;
+      const Result<std::vector<Defined>> stored_checks = ReadChecksOfConsul(directory);
+      RETURN_IF_ERROR(stored_checks.status());
+      for (const Defined& one : *stored_checks) definitions_[KeyOf(one.checks.front())] = one.checks.front().definition;
     }
     return Status::Ok();
   }
@@ -196,21 +196,21 @@ class ConsulMover {
     return text;
   }
 
-  void TellWhatIsLeft() const {
+  void PrintUnmanagedChecks() const {
     std::vector<std::string> unwatched, undefined;
     for (const api::Check& check : RecordsIn<api::Check>(wanted_)) {
       const bool of_member = destination_.IsMember(check.node);
       if (!of_member && check.id == api::kSerfHealth) unwatched.push_back(check.node);
       if (of_member && LacksDefinition(check)) undefined.push_back(check.node + "/" + check.id);
     }
-    TellNames("These nodes keep their health until `quorate agent` runs there, or they are deregistered", unwatched);
-    TellNames("These checks keep their status until they are registered again (or see --from-dir)", undefined);
+    PrintNames("These nodes keep their health until `quorate agent` runs there, or they are deregistered", unwatched);
+    PrintNames("These checks keep their status until they are registered again (or see --from-dir)", undefined);
   }
 
   void Report() const {
     if (source_->leaderless())
-      TellOperator("Consul has no leader. The copy is whole if the server that is left led last.");
-    TellWhatIsLeft();
+      PrintNotice("Consul has no leader. The copy is whole if the server that is left led last.");
+    PrintUnmanagedChecks();
     if (!arguments_.json)
       return PrintLine("The cluster holds Consul's " + Counts() + " as of index " + std::to_string(written_) + ".");
     JsonObject line;

@@ -66,18 +66,18 @@ Question Source::QuestionFor(const List& list, const std::string& parameters) co
   return question;
 }
 
-Result<bool> Source::Follow() {
+Result<bool> Source::PollChanges() {
   Status failure;
   bool changed = false;
   for (List& list : lists_) {
     if (list.news) {
-      const Result<bool> taken = Take(list, *std::exchange(list.news, std::nullopt), "stale");
-      if (!taken.ok()) failure = taken.status();
-      changed = changed || (taken.ok() && *taken);
+      const Result<bool> applied = ApplyListReply(list, *std::exchange(list.news, std::nullopt), "stale");
+      if (!applied.ok()) failure = applied.status();
+      changed = changed || (applied.ok() && *applied);
       list.watch = 0;
     }
     if (list.watch != 0) continue;
-    list.watch = servers_.Ask(QuestionFor(list, "stale&wait=60s&index=" + std::to_string(list.index)),
+    list.watch = servers_.Send(QuestionFor(list, "stale&wait=60s&index=" + std::to_string(list.index)),
                               [&list](Result<net::HttpReply> reply) { list.news = std::move(reply); });
   }
   if (!changed) RETURN_IF_ERROR(failure);
@@ -93,14 +93,14 @@ Result<std::string> Source::ReadAll() {
   for (List& list : lists_) {
     servers_.Cancel(std::exchange(list.watch, 0));
     list.news.reset();
-    const Result<bool> changed = Take(list, servers_.Await(QuestionFor(list, consistency)), consistency);
+    const Result<bool> changed = ApplyListReply(list, servers_.Await(QuestionFor(list, consistency)), consistency);
     RETURN_IF_ERROR(changed.status());
     if (*changed && list.kind != RecordKind::kService) written = list.name;  // checks change by themselves
   }
   return written;
 }
 
-Result<bool> Source::Take(List& list, Result<net::HttpReply> reply, const std::string& consistency) {
+Result<bool> Source::ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency) {
   RETURN_IF_ERROR(reply.status());
   const std::string about = std::string("the list of ") + list.name + ": ";
   const std::string* header = net::FindHeader(reply->headers, "x-consul-index");

@@ -20,7 +20,7 @@ class Source {
   Source(Servers& servers, bool with_acls);
 
   // Takes in what blocking queries have brought since, and asks again. Whether anything has changed.
-  Result<bool> Follow();
+  Result<bool> PollChanges();
   // Reads all anew, from the leader if there is one. The name of a list that clients have changed; empty: none.
   Result<std::string> ReadAll();
 
@@ -40,7 +40,7 @@ class Source {
   };
 
   Question QuestionFor(const List& list, const std::string& parameters) const;
-  Result<bool> Take(List& list, Result<net::HttpReply> reply, const std::string& consistency);
+  Result<bool> ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency);
   Status AddDetailed(const List& list, frontend::consul::Value stub, const std::string& consistency, Rows* rows);
 
   Servers& servers_;

@@ -92,9 +92,9 @@ void TreeWriter::ReserveInBatch(std::size_t bytes) {
 }
 
 Status TreeWriter::Flush() {
-  v1::ImportZnodesResponse answer;
+  v1::ImportZnodesResponse response;
   if (status_.ok() && step_bytes_ != 0) {
-    status_ = Send(step_, &answer);
+    status_ = Send(step_, &response);
     if (!status_.ok() && step_bytes_ > kStepBytes && step_.put_size() == 1) {
       status_ = {status_.code(), status_.message() + " (" + step_.put(0).path() + " needs --max-request-bytes above " +
                                      std::to_string(step_.ByteSizeLong()) + ")"};
@@ -109,9 +109,9 @@ Status TreeWriter::Check() {
   RETURN_IF_ERROR(Flush());
   std::uint64_t digest = 0;
   for (const auto& [path, written] : written_) digest += written.digest;
-  v1::ImportZnodesResponse answer;
-  status_ = Send({}, &answer);
-  if (status_.ok() && answer.digest() != digest) {
+  v1::ImportZnodesResponse response;
+  status_ = Send({}, &response);
+  if (status_.ok() && response.digest() != digest) {
     status_ = Status::DataLoss("the cluster's tree differs from what was sent: is another import running? Begin again");
   }
   return status_;
@@ -141,8 +141,8 @@ Status TreeWriter::End(const Image& image, Revision zxid) {
     added.set_timeout_ms(session.ttl_ms);
     added.set_password(session.password);
   }
-  v1::ImportZnodesResponse answer;
-  const Status ended = Send(last, &answer);
+  v1::ImportZnodesResponse response;
+  const Status ended = Send(last, &response);
   if (ended.ok()) return Status::Ok();
   if (ended.code() != StatusCode::kFailedPrecondition) {
     return {ended.code(), ended.message() + "; the import may have ended: see whether the new port opens"};
@@ -156,8 +156,8 @@ Status TreeWriter::End(const Image& image, Revision zxid) {
   });
 }
 
-Status TreeWriter::Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* answer) {
-  const auto call = [&] { return cluster_.Invoke(kImportMethod, step, answer, client::EtcdClient::Effect::kRead); };
+Status TreeWriter::Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* response) {
+  const auto call = [&] { return cluster_.Invoke(kImportMethod, step, response, client::EtcdClient::Effect::kRead); };
   if (Status first = call(); first.ok() || (step.begins() && IsNobodyThere(first))) return first;  // mistyped
   return Insist(call);
 }

@@ -44,7 +44,7 @@ class TreeWriter {
   };
 
   void ReserveInBatch(std::size_t bytes);
-  Status Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* answer);
+  Status Send(const v1::ImportZnodesRequest& step, v1::ImportZnodesResponse* response);
   Status Insist(const std::function<Status()>& call) const;
   Status End(const Image& image, Revision zxid);
 

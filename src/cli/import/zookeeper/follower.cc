@@ -14,7 +14,7 @@ Status Follower::Connect() {
   Result<std::unique_ptr<Client>> opened = Client::Open(source_);
   RETURN_IF_ERROR(opened.status());
   if (watches_) {
-    const Result<Client::Answer> watch = (*opened)->AddWatch("/", true);
+    const Result<Client::Reply> watch = (*opened)->AddWatch("/", true);
     RETURN_IF_ERROR(watch.status());
     watches_ = watch->code == Code::kOk;
     if (!watches_) return Connect();  // it hangs up after an operation that it does not know
@@ -59,21 +59,21 @@ Status Follower::ReadSome() {
   auto end = round_.begin();
   for (int count = 0; end != round_.end() && count < kReadAtOnce; ++end, ++count) {
     const auto& [path, list] = *end;
-    client_->Ask(Op::kGetData).Buffer(path).Bool(false);
-    client_->Ask(Op::kGetAcl).Buffer(path);
-    if (list) client_->Ask(Op::kGetChildren).Buffer(path).Bool(false);
+    client_->BeginRequest(Op::kGetData).Buffer(path).Bool(false);
+    client_->BeginRequest(Op::kGetAcl).Buffer(path);
+    if (list) client_->BeginRequest(Op::kGetChildren).Buffer(path).Bool(false);
   }
   for (auto at = round_.begin(); at != end; at = round_.erase(at)) {
-    RETURN_IF_ERROR(TakeZnode(at->first));
-    if (at->second) RETURN_IF_ERROR(TakeChildren(at->first));
+    RETURN_IF_ERROR(ReceiveZnode(at->first));
+    if (at->second) RETURN_IF_ERROR(ReceiveChildren(at->first));
   }
   return Status::Ok();
 }
 
-Status Follower::TakeZnode(const std::string& path) {
-  const Result<Client::Answer> data = client_->Next();
+Status Follower::ReceiveZnode(const std::string& path) {
+  const Result<Client::Reply> data = client_->Next();
   RETURN_IF_ERROR(data.status());
-  const Result<Client::Answer> acl = client_->Next();
+  const Result<Client::Reply> acl = client_->Next();
   RETURN_IF_ERROR(acl.status());
   if (data->code == Code::kNoAuth && !walked()) unreadable_.insert(path);
   if (data->code != Code::kOk || acl->code != Code::kOk) {
@@ -96,8 +96,8 @@ Status Follower::TakeZnode(const std::string& path) {
   return Status::Ok();
 }
 
-Status Follower::TakeChildren(const std::string& path) {
-  const Result<Client::Answer> listed = client_->Next();
+Status Follower::ReceiveChildren(const std::string& path) {
+  const Result<Client::Reply> listed = client_->Next();
   RETURN_IF_ERROR(listed.status());
   --unlisted_;
   if (listed->code != Code::kOk) return Status::Ok();

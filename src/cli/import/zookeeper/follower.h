@@ -36,8 +36,8 @@ class Follower {
   void Note(const std::string& path, bool list);
   Status BeginRound();
   Status ReadSome();
-  Status TakeZnode(const std::string& path);
-  Status TakeChildren(const std::string& path);
+  Status ReceiveZnode(const std::string& path);
+  Status ReceiveChildren(const std::string& path);
 
   const Ensemble source_;
   TreeWriter& writer_;

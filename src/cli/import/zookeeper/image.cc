@@ -197,7 +197,7 @@ bool Image::ApplyMulti(const LoggedTxn& txn) {
          std::ranges::all_of(parts, [this](const LoggedTxn& part) { return part.op != Op::kMulti && Apply(part); });
 }
 
-Status Image::Settle() {
+Status Image::Finalize() {
   const coord::Acl unknown = UnknownAcl();
   for (auto& [path, node] : znodes_) {
     if (!coord::IsValidPath(path)) return Status::DataLoss("no znode may have the path " + path);

@@ -45,7 +45,7 @@ class Image {
 
   void ReadSnapshot(frontend::zookeeper::JuteReader& in);  // between header and checksum
   bool Apply(const LoggedTxn& txn);                        // false: it cannot be read
-  Status Settle();                                         // after the last
+  Status Finalize();                                         // after the last
 
   const Znodes& znodes() const { return znodes_; }
   std::vector<coord::OpenZnodeSession> Sessions() const;

@@ -18,7 +18,7 @@ constexpr const char* kMoveCommand = "import zookeeper";
 constexpr Milliseconds kRedialAfter{100};
 constexpr Milliseconds kKnockFor{1'000};  // clients wait meanwhile, and a host may be off
 
-void Tell(const std::string& text) {
+void PrintNotice(const std::string& text) {
   std::fprintf(stderr, "%s\n", Printable(text).c_str());
 }
 
@@ -60,36 +60,36 @@ class Mover {
     RETURN_IF_ERROR(writer_.Flush());
     CatchInterrupts();
     std::signal(SIGTERM, SIG_DFL);  // only a person's word switches
-    Tell("Copying.");
-    for (int asked = 0;;) {
-      while (Interruptions() == asked) RETURN_IF_ERROR(Follow());
-      asked = Interruptions();
+    PrintNotice("Copying.");
+    for (int seen_interrupts = 0;;) {
+      while (Interruptions() == seen_interrupts) RETURN_IF_ERROR(SyncChanges());
+      seen_interrupts = Interruptions();
       const Status read = ReadFiles();
       if (read.ok()) return Status::Ok();
-      Tell("No switch: " + read.message() + ". Ctrl-C tries again, Ctrl-\\ breaks off.");
+      PrintNotice("No switch: " + read.message() + ". Ctrl-C tries again, Ctrl-\\ breaks off.");
     }
   }
 
-  Status Follow() {
+  Status SyncChanges() {
     const Status source = follower_.Advance();
-    if (std::exchange(reached_, source.ok()) && !source.ok()) Tell("Lost " + source.message() + ".");
+    if (std::exchange(reached_, source.ok()) && !source.ok()) PrintNotice("Lost " + source.message() + ".");
     if (!source.ok()) std::this_thread::sleep_for(kRedialAfter);
     if (std::exchange(walked_, follower_.walked()) || !walked_) return writer_.status();
     RETURN_IF_ERROR(writer_.Check());
     if (follower_.unreadable() != 0) {
-      Tell("Subtrees that it may not read (--from-user) come at the switch: " + std::to_string(follower_.unreadable()));
+      PrintNotice("Subtrees that it may not read (--from-user) come at the switch: " + std::to_string(follower_.unreadable()));
     }
-    Tell("Copied and checked " + std::to_string(writer_.size()) + " znodes; " +
+    PrintNotice("Copied and checked " + std::to_string(writer_.size()) + " znodes; " +
          (follower_.watches() ? "following." : "no recursive watch there, so changes come at the switch.") +
          " To switch: stop all old servers, bring their directories up to date here, press Ctrl-C.");
     return Status::Ok();
   }
 
   Status ReadFiles() {
-    const Voters told = VotersOfConfig(follower_.config());
+    const Voters config_voters = VotersOfConfig(follower_.config());
     RETURN_IF_ERROR(CheckStopped(source_.servers));
-    RETURN_IF_ERROR(CheckStopped(told.election_ports));
-    Result<Elected> elected = Elect(arguments_.directories, told.ids.empty() ? voters_ : told);
+    RETURN_IF_ERROR(CheckStopped(config_voters.election_ports));
+    Result<Elected> elected = Elect(arguments_.directories, config_voters.ids.empty() ? voters_ : config_voters);
     RETURN_IF_ERROR(elected.status());
     const ServerFiles& winner = elected->winner;
     if (std::max(winner.last_zxid, winner.current_epoch << kCounterBits) < follower_.seen()) {

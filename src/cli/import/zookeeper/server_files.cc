@@ -87,7 +87,7 @@ Status ReplayLogs(const ServerFiles& files, Revision applied, Image* image) {
                               std::to_string(static_cast<int>(txn.op)) + " cannot be read");
     }));
   }
-  return applied < files.last_zxid ? gap() : image->Settle();
+  return applied < files.last_zxid ? gap() : image->Finalize();
 }
 
 }  // namespace

@@ -50,7 +50,7 @@ class LinkTargets {
 
 // A link outlives what it names, and is not shown then.
 template <class Record>
-void ShowLinks(Output& out, const auto& store, Output::Name name, const Texts& ids) {
+void WriteLinks(Output& out, const auto& store, Output::Name name, const Texts& ids) {
   bool any = false;
   for (const std::string& id : ids) {
     const Record* record = store.template Find<Record>(Lower(id));
@@ -61,8 +61,8 @@ void ShowLinks(Output& out, const auto& store, Output::Name name, const Texts& i
   if (any) out.End();
 }
 
-void ShowGrants(Output& out, const auto& store, const Grants& grants) {
-  ShowLinks<Policy>(out, store, "Policies", grants.policies);
+void WriteGrants(Output& out, const auto& store, const Grants& grants) {
+  WriteLinks<Policy>(out, store, "Policies", grants.policies);
   if (!grants.services.empty()) {
     out.Array("ServiceIdentities");
     for (const Persona& one : grants.services) {
@@ -84,23 +84,23 @@ Output& EndAcl(Output& out, const Record& record) {
   return out.Base64("Hash", Sha256Of(record.id + std::to_string(record.modify_index))).Indexes(record).End();
 }
 
-Output& ShowAcl(Output& out, const auto&, const Policy& policy, Detail detail) {
+Output& WriteAcl(Output& out, const auto&, const Policy& policy, Detail detail) {
   out.Text("ID", policy.id).Text("Name", policy.name).Text("Description", policy.description);
   if (detail != Detail::kListed) out.Text("Rules", policy.rules);
   if (detail == Detail::kListed || !policy.datacenters.empty()) out.List("Datacenters", policy.datacenters, "null");
   return EndAcl(out, policy);
 }
 
-Output& ShowAcl(Output& out, const auto& store, const Role& role, Detail) {
-  ShowGrants(out.Text("ID", role.id).Text("Name", role.name).Text("Description", role.description), store, role.grants);
+Output& WriteAcl(Output& out, const auto& store, const Role& role, Detail) {
+  WriteGrants(out.Text("ID", role.id).Text("Name", role.name).Text("Description", role.description), store, role.grants);
   return EndAcl(out, role);
 }
 
-Output& ShowAcl(Output& out, const auto& store, const Token& token, Detail detail) {
+Output& WriteAcl(Output& out, const auto& store, const Token& token, Detail detail) {
   out.Text("AccessorID", token.id);
   if (detail != Detail::kListed) out.Text("SecretID", detail == Detail::kWhole ? token.secret : kHiddenSecret);
-  ShowGrants(out.Text("Description", token.description), store, token.grants);
-  ShowLinks<Role>(out, store, "Roles", token.roles);
+  WriteGrants(out.Text("Description", token.description), store, token.grants);
+  WriteLinks<Role>(out, store, "Roles", token.roles);
   if (!token.legacy_rules.empty())
     detail == Detail::kListed ? out.Flag("Legacy", true) : out.Text("Rules", token.legacy_rules);
   out.Flag("Local", token.local);
@@ -125,7 +125,7 @@ Status ListAcls(Call& call) {
     if (wanted) records.push_back(&record);
   }
   return call.RenderArray(std::move(records), [targets = LinkTargets(call.store())](Output& out, const Record* record) {
-    ShowAcl(out.Object(), targets, *record, Detail::kListed);
+    WriteAcl(out.Object(), targets, *record, Detail::kListed);
   });
 }
 
@@ -136,7 +136,7 @@ Status GetAcl(Call& call) {
   const Record* found = kNamed ? call.store().Linked<Record>(By::kName, Lower(call.request.name)).first()
                                : FindAcl<Record>(call, call.request.name);
   if (found == nullptr) return std::is_same_v<Record, Role> ? call.Send(404) : AclNotFound();
-  return call.Json(ShowAcl(Output().Object(), call.store(), *found,
+  return call.Json(WriteAcl(Output().Object(), call.store(), *found,
                            call.rights().Writes(Resource::kAcl) ? Detail::kWhole : Detail::kWithoutSecret));
 }
 
@@ -144,7 +144,7 @@ Status GetOwnToken(Call& call) {
   if (call.Blocks(About::kAcls)) return {};
   const Token* token = call.api.authority().TokenOf(call.store(), call.request.token);
   if (token == nullptr || (call.request.token.empty() && token->id == kAnonymousToken)) return AclNotFound();
-  return call.Json(ShowAcl(Output().Object(), call.store(), *token, Detail::kWhole));
+  return call.Json(WriteAcl(Output().Object(), call.store(), *token, Detail::kWhole));
 }
 
 // ---- writing
@@ -201,7 +201,7 @@ Status SaveAcl(Call& call, Record record) {
   const Record* old = FindAcl<Record>(call, record.id);
   record.modify_index = old == nullptr ? 0 : old->modify_index;
   return call.Write({Op(Verb::kCas, record)}, [](Call& same, const Outcome& outcome) {
-    return same.Json(ShowAcl(Output().Object(), same.store(), Unpack<Record>(outcome.results[0]).value_or(Record()),
+    return same.Json(WriteAcl(Output().Object(), same.store(), Unpack<Record>(outcome.results[0]).value_or(Record()),
                              Detail::kWhole));
   });
 }
@@ -329,7 +329,7 @@ Status DeleteAcl(Call& call) {
   const Token* own = call.api.authority().TokenOf(call.store(), call.request.token);
   if (own != nullptr && KeyOf(*own) == id)
     return Error("Deletion of the request's authorization token is not permitted");
-  return call.Write({Op(Verb::kDelete, Record{id})}, Call::SayTrue);
+  return call.Write({Op(Verb::kDelete, Record{id})}, Call::RespondTrue);
 }
 
 // Imported tokens count as a bootstrap: else whoever came first would rule over them.
@@ -349,11 +349,11 @@ Status Bootstrap(Call& call) {
       {Op(Verb::kSet, token), Op(Verb::kCas, Note{kBootstrapNote})}, [](Call& same, const Outcome& outcome) {
         if (!outcome.failures.empty()) return kRefusal(same.store());
         const Token made = Unpack<Token>(outcome.results[0]).value_or(Token());
-        return same.Json(ShowAcl(Output().Object().Text("ID", made.secret), same.store(), made, Detail::kWhole));
+        return same.Json(WriteAcl(Output().Object().Text("ID", made.secret), same.store(), made, Detail::kWhole));
       });
 }
 
-Status ShowNoReplication(Call& call) {
+Status GetReplicationStatus(Call& call) {
   constexpr std::string_view kNever = "0001-01-01T00:00:00Z";
   Output out;
   out.Object().Flag("Enabled", false).Flag("Running", false).Text("SourceDatacenter", "").Text("ReplicationType", "");
@@ -367,7 +367,7 @@ Routes AclRoutes() {
   constexpr unsigned kAcl = Route::kOfAcls;
   return {
       {"PUT", "/v1/acl/bootstrap", Bootstrap, kAcl | Route::kOpen},
-      {"GET", "/v1/acl/replication", ShowNoReplication, kAcl | Route::kOpen},
+      {"GET", "/v1/acl/replication", GetReplicationStatus, kAcl | Route::kOpen},
       {"GET", "/v1/acl/policies", ListAcls<Policy>, kAcl},
       {"PUT", "/v1/acl/policy", PutPolicy, kAcl},
       {"GET", "/v1/acl/policy/", GetAcl<Policy>, kAcl, "Bad request: Missing policy ID"},

@@ -59,7 +59,7 @@ Status MayChange(const Call& call, const Check& check) {
 
 // ---- writing
 
-Status SayWound(Call& call, const Outcome& outcome) {
+Status ScheduleExpiriesAndRespond(Call& call, const Outcome& outcome) {
   for (const Packed& result : outcome.results) {
     if (const std::optional<Check> check = Unpack<Check>(result)) call.api.renewals().ExpireOnTime(*check);
   }
@@ -97,7 +97,7 @@ Status RegisterService(Call& call) {
       if (!kept.contains(KeyOf(old))) operations.push_back(Op(Verb::kDelete, Check{old.node, old.id}));
     }
   }
-  return call.Write(operations, SayWound);
+  return call.Write(operations, ScheduleExpiriesAndRespond);
 }
 
 Status RegisterCheck(Call& call) {
@@ -112,7 +112,7 @@ Status RegisterCheck(Call& call) {
   }
   Operations operations;
   RETURN_IF_ERROR(Define(call, *std::move(check), &operations));
-  return call.Write(operations, SayWound);
+  return call.Write(operations, ScheduleExpiriesAndRespond);
 }
 
 template <class Record>
@@ -120,7 +120,7 @@ Status Deregister(Call& call) {
   const Record* found = FindOwn<Record>(call, call.request.name);
   if (found == nullptr || IsOfRoster(*found)) return call.Send(200);
   RETURN_IF_ERROR(MayChange(call, *found));
-  return call.Write({Op(Verb::kDelete, Record{found->node, found->id})}, Call::SayNothing);
+  return call.Write({Op(Verb::kDelete, Record{found->node, found->id})}, Call::RespondEmpty);
 }
 
 std::string Captured(const Check& check, const std::string& output) {
@@ -136,7 +136,7 @@ bool SaysAlready(const Check& check, const std::string& status, const std::strin
 }
 
 // On a state that is of the present. `wound`: the key of a check whose timer this call has just wound.
-Status Settle(Call& call, const std::string& status, const std::string& output, std::string_view wound = {}) {
+Status ApplyCheckReport(Call& call, const std::string& status, const std::string& output, std::string_view wound = {}) {
   const Check* check = FindOwn<Check>(call, call.request.name);
   if (check != nullptr) RETURN_IF_ERROR(MayChange(call, *check));
   const bool imported_ttl = check != nullptr && check->hidden && check->type == "ttl";  // Consul does not tell how long
@@ -147,16 +147,16 @@ Status Settle(Call& call, const std::string& status, const std::string& output, 
                        (KeyOf(*check) == wound && call.store().Find<Timer>(TimerOf(Timed::kCheck, wound)) != nullptr);
   if (in_time && SaysAlready(*check, status, output)) return call.Send(200);
   const Check report{.node = check->node, .id = check->id, .status = status, .output = Captured(*check, output)};
-  return call.Write({Op(Verb::kReport, report)}, SayWound);
+  return call.Write({Op(Verb::kReport, report)}, ScheduleExpiriesAndRespond);
 }
 
 Status Report(Call& call, const std::string& status, const std::string& output) {
   const Check* check = FindOwn<Check>(call, call.request.name);
   if (check != nullptr && SaysAlready(*check, status, output) && MayChange(call, *check).ok()) {
-    auto settle = [status, output, key = KeyOf(*check)](Call& same) { return Settle(same, status, output, key); };
-    if (call.api.renewals().Add(*check, call.Later(std::move(settle)))) return {};
+    auto apply_report = [status, output, key = KeyOf(*check)](Call& same) { return ApplyCheckReport(same, status, output, key); };
+    if (call.api.renewals().Add(*check, call.Later(std::move(apply_report)))) return {};
   }
-  return call.Confirms() ? Status() : Settle(call, status, output);
+  return call.Confirms() ? Status() : ApplyCheckReport(call, status, output);
 }
 
 template <const char* kStatus>
@@ -193,7 +193,7 @@ Status SetMaintenance(Call& call) {
   if (check.notes.empty())
     check.notes = std::string("Maintenance mode is enabled for this ") + (request.name.empty() ? "node" : "service") +
                   ", but no reason was provided. This is a default message.";
-  return call.Write({Op(*on ? Verb::kAdd : Verb::kDelete, check)}, Call::SayNothing);
+  return call.Write({Op(*on ? Verb::kAdd : Verb::kDelete, check)}, Call::RespondEmpty);
 }
 
 // ---- reading
@@ -215,14 +215,14 @@ Listing ListingOf(const Store& store, const Check& check) {
   return {LinkedService(store, check), &check};
 }
 
-void ShowListing(Output& out, const Listing& listing) {
+void WriteListing(Output& out, const Listing& listing) {
   const auto [service, check] = listing;
-  check == nullptr ? ShowLocal(out, *service) : ShowLocal(out, *check, service);
+  check == nullptr ? WriteAgentJson(out, *service) : WriteAgentJson(out, *check, service);
 }
 
 template <class Record>
 Status ListOwn(Call& call, const Record& specimen) {
-  const Result<Filter> filter = Filter::Of(call.request["filter"], ListingOf(call.store(), specimen), ShowListing);
+  const Result<Filter> filter = Filter::Of(call.request["filter"], ListingOf(call.store(), specimen), WriteListing);
   if (!filter.ok()) return filter.status();
   if (!call.rights().ReadsAny(Resource::kService) && !call.rights().ReadsAny(Resource::kNode)) return call.Json("{}");
   std::vector<std::pair<std::string_view, Listing>> items;
@@ -233,7 +233,7 @@ Status ListOwn(Call& call, const Record& specimen) {
     RETURN_IF_ERROR(filter.Prepare(out));
     out.Object();
     for (const auto& [id, listing] : items) {
-      if (!out.full() && filter.Passes(listing, ShowListing, out)) ShowListing(out.Key(id), listing);
+      if (!out.full() && filter.Passes(listing, WriteListing, out)) WriteListing(out.Key(id), listing);
     }
     return Status();
   };
@@ -245,11 +245,11 @@ Status GetOwnService(Call& call) {
   if (service == nullptr) return Status::NotFound("unknown service ID: " + call.request.name);
   RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, service->name));
   Output plain, out;
-  ShowLocal(plain, *service);
+  WriteAgentJson(plain, *service);
   const std::string hash = HexOf(Sha256Of(plain.Take()).substr(0, 8));
   if (call.request["hash"] == hash && call.Awaits({TopicOf(About::kService, service->name)})) return {};
   call.Header("X-Consul-ContentHash", hash);
-  ShowLocal(out, *service, hash);
+  WriteAgentJson(out, *service, hash);
   return call.Json(out);
 }
 
@@ -276,24 +276,24 @@ class HealthAggregator {
   CheckMatcher warning_{[](const Check* check) { return check->id != kSerfHealth && check->status == kWarning; }};
 };
 
-void ShowHealth(Output& out, const Instance& instance, const Verdict& verdict) {
+void WriteHealth(Output& out, const Instance& instance, const Verdict& verdict) {
   constexpr std::string_view kNoDefinition =
       R"({"Interval":"0s","Timeout":"0s","DeregisterCriticalServiceAfter":"0s","HTTP":"","Header":null,)"
       R"("Method":"","Body":"","TLSSkipVerify":false,"TCP":""})";
-  ShowLocal(out.Object().Text("AggregatedStatus", verdict.status).Key("Service"), *instance.service);
+  WriteAgentJson(out.Object().Text("AggregatedStatus", verdict.status).Key("Service"), *instance.service);
   out.Array("Checks");
   instance.AnyCheck([&](const Check* check) {
     if (check->id == kSerfHealth) return false;
-    Check shown = *check;
-    shown.type.clear();
-    ShowLocal(out, shown, instance.service, kNoDefinition, NoTags::kNull);
+    Check untyped_check = *check;
+    untyped_check.type.clear();
+    WriteAgentJson(out, untyped_check, instance.service, kNoDefinition, NoTags::kNull);
     return out.full();
   });
   out.End().End();
 }
 
 // Load balancers read the code. `worst` is the verdict if there are no instances.
-Status SayHealth(Call& call, std::vector<Instance> instances, Verdict worst, bool as_array) {
+Status RespondWithHealth(Call& call, std::vector<Instance> instances, Verdict worst, bool as_array) {
   HealthAggregator health;
   for (const Instance& instance : instances) {
     if (Verdict one = health.Of(instance); worst.code == 404 || one.code > worst.code) worst = std::move(one);
@@ -305,7 +305,7 @@ Status SayHealth(Call& call, std::vector<Instance> instances, Verdict worst, boo
     HealthAggregator each;
     if (as_array) out.Array();
     for (auto one = instances.begin(); one != instances.end() && !out.full(); ++one)
-      ShowHealth(out, *one, each.Of(*one));
+      WriteHealth(out, *one, each.Of(*one));
     return Status();
   };
   return call.RenderJson(std::move(render), RenderQueue::kPlain, [code = worst.code](Call& same, Output& out) {
@@ -316,7 +316,7 @@ Status SayHealth(Call& call, std::vector<Instance> instances, Verdict worst, boo
 Status HealthById(Call& call) {
   if (const Service* service = FindOwn<Service>(call, call.request.name)) {
     RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kService, service->name));
-    return SayHealth(call, {InstanceOf(call.store(), *service)}, {}, false);
+    return RespondWithHealth(call, {InstanceOf(call.store(), *service)}, {}, false);
   }
   const std::string reason = "ServiceId " + call.request.name + " not found";
   call.Header("X-Consul-Reason", reason);
@@ -332,7 +332,7 @@ Status HealthByName(Call& call) {
     if (service.name != name) continue;
     instances.push_back(InstanceOf(call.store(), service, instances.empty() ? nullptr : &instances.back()));
   }
-  return SayHealth(call, std::move(instances), {404, "ServiceName " + name + " Not Found"}, true);
+  return RespondWithHealth(call, std::move(instances), {404, "ServiceName " + name + " Not Found"}, true);
 }
 
 }  // namespace

@@ -83,7 +83,7 @@ Status DeregisterPart(Call& call, const std::string& kind, const Record& part) {
     if (has == nullptr) return Error("Unknown " + kind + " '" + part.id + "'");
     if (!call.rights().Changes(call.store(), *has)) return Denied();
   }
-  return call.Write({Op(Verb::kDelete, part)}, Call::SayTrue);
+  return call.Write({Op(Verb::kDelete, part)}, Call::RespondTrue);
 }
 
 Status DeregisterFromCatalog(Call& call) {
@@ -96,7 +96,7 @@ Status DeregisterFromCatalog(Call& call) {
   if (node.empty()) return Error("Must provide node");
   if (!service.empty()) return DeregisterPart(call, "service", Service{node, service});
   if (!check.empty()) return DeregisterPart(call, "check", Check{node, check});
-  return call.rights().Changes(call.store(), Node{node}) ? call.Write({Op(Verb::kDelete, Node{node})}, Call::SayTrue)
+  return call.rights().Changes(call.store(), Node{node}) ? call.Write({Op(Verb::kDelete, Node{node})}, Call::RespondTrue)
                                                          : Denied();
 }
 
@@ -116,7 +116,7 @@ bool IsOfPeer(const Request& request) {
   return !request["peer"].empty();
 }
 
-Texts WithNodesIfAsked(const Request& request, std::string topic) {
+Texts TopicsWithNodeMeta(const Request& request, std::string topic) {
   Texts topics{std::move(topic)};
   if (request.Has("node-meta")) topics.push_back(TopicOf(About::kNodes));
   return topics;
@@ -124,13 +124,13 @@ Texts WithNodesIfAsked(const Request& request, std::string topic) {
 
 // Every list is one of instances, of which a part is shown: so all take ?node-meta=, ?filter= and ?near= alike.
 using Shower = void (*)(Output&, const Instance&);
-void ShowWithChecks(Output& out, const Instance& item) {
-  Show(out, item);
+void WriteWithChecks(Output& out, const Instance& item) {
+  WriteJson(out, item);
 }
 
 // `gather` returns only what the token may see.
-Status AnswerList(Call& call, const Texts& topics, Shower show, const std::function<std::vector<Instance>()>& gather) {
-  const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), show);
+Status RespondWithList(Call& call, const Texts& topics, Shower write_item, const std::function<std::vector<Instance>()>& gather) {
+  const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), write_item);
   if (!filter.ok() || call.Blocks(topics)) return filter.status();
   const Pairs meta = WantedMeta(call.request);
   std::vector<Instance> items;
@@ -138,11 +138,11 @@ Status AnswerList(Call& call, const Texts& topics, Shower show, const std::funct
   std::erase_if(items, [&](const Instance& item) { return item.node == nullptr || !HasAll(item.node->meta, meta); });
   const std::string& near = call.request["near"];
   SortByNearness(call.store(), near == "_agent" ? call.node() : near, &items);
-  auto render = [items = std::move(items), filter = *filter, show](Output& out) {
+  auto render = [items = std::move(items), filter = *filter, write_item](Output& out) {
     RETURN_IF_ERROR(filter.Prepare(out));
     out.Array();
     for (auto item = items.begin(); item != items.end() && !out.full(); ++item) {
-      if (show == ShowWithChecks ? filter.Passes(*item, out) : filter.Passes(*item, show, out)) show(out, *item);
+      if (write_item == WriteWithChecks ? filter.Passes(*item, out) : filter.Passes(*item, write_item, out)) write_item(out, *item);
     }
     return Status();
   };
@@ -150,8 +150,8 @@ Status AnswerList(Call& call, const Texts& topics, Shower show, const std::funct
 }
 
 Status ListNodes(Call& call) {
-  const Shower show = [](Output& out, const Instance& item) { Show(out, *item.node); };
-  return AnswerList(call, {TopicOf(About::kNodes)}, show, [&call] {
+  const Shower write_item = [](Output& out, const Instance& item) { WriteJson(out, *item.node); };
+  return RespondWithList(call, {TopicOf(About::kNodes)}, write_item, [&call] {
     std::vector<Instance> items;
     for (const Node& node : call.store().All<Node>()) {
       if (call.rights().Reads(Resource::kNode, node.name)) items.push_back({&node, nullptr, {}});
@@ -160,8 +160,8 @@ Status ListNodes(Call& call) {
   });
 }
 
-Status ListInstances(Call& call, Shower show, bool only_passing) {
-  return AnswerList(call, {TopicOf(About::kService, call.request.name)}, show, [&] {
+Status ListInstances(Call& call, Shower write_item, bool only_passing) {
+  return RespondWithList(call, {TopicOf(About::kService, call.request.name)}, write_item, [&] {
     if (!call.rights().SeesAnyInstance()) return std::vector<Instance>();
     TagMatcher tags;
     for (const std::string& tag : call.request.All("tag")) tags.Require(tag);
@@ -177,12 +177,12 @@ Status ListInstances(Call& call, Shower show, bool only_passing) {
 Status ListHealthOfService(Call& call) {
   const std::string& text = call.request["passing"];
   const Result<bool> passing = text.empty() ? call.request.Has("passing") : ParseSwitch(text);
-  return passing.ok() ? ListInstances(call, ShowWithChecks, *passing) : BadRequest("Invalid value for ?passing");
+  return passing.ok() ? ListInstances(call, WriteWithChecks, *passing) : BadRequest("Invalid value for ?passing");
 }
 
 Status ListChecks(Call& call, const Texts& topics, Store::Range<Check> checks, std::string_view status = "any") {
-  const Shower show = [](Output& out, const Instance& item) { Show(out, *item.checks[0], item.service); };
-  return AnswerList(call, topics, show, [&] {
+  const Shower write_item = [](Output& out, const Instance& item) { WriteJson(out, *item.checks[0], item.service); };
+  return RespondWithList(call, topics, write_item, [&] {
     std::vector<Instance> items;
     for (const Check& check : checks) {
       if ((status == "any" || status == check.status) && call.rights().Sees(check))
@@ -199,13 +199,13 @@ Status ListChecksOf(Call& call) {
 }
 
 Status ListChecksInState(Call& call) {
-  return ListChecks(call, WithNodesIfAsked(call.request, TopicOf(About::kChecks)), call.store().All<Check>(),
+  return ListChecks(call, TopicsWithNodeMeta(call.request, TopicOf(About::kChecks)), call.store().All<Check>(),
                     call.request.name);
 }
 
 Status ListServiceNames(Call& call) {
-  const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), ShowFlat);
-  if (!filter.ok() || call.Blocks(WithNodesIfAsked(call.request, TopicOf(About::kServices)))) return filter.status();
+  const Result<Filter> filter = Filter::Of(call.request["filter"], Specimen(), WriteCatalogService);
+  if (!filter.ok() || call.Blocks(TopicsWithNodeMeta(call.request, TopicOf(About::kServices)))) return filter.status();
   if (IsOfPeer(call.request) || !call.rights().ReadsAny(Resource::kService)) return call.Json("{}");
   const Pairs meta = WantedMeta(call.request);
   std::vector<std::pair<const Node*, const Service*>> items;
@@ -220,7 +220,7 @@ Status ListServiceNames(Call& call) {
     std::map<std::string_view, std::set<std::string_view>> tags_by_name;
     for (const auto& [node, service] : items) {
       if (!out.Spend(service->name.size() + kWorkPerTagByte * service->tags.bytes())) return Status();
-      if (!filter.Passes(Instance{node, service}, ShowFlat, out)) continue;
+      if (!filter.Passes(Instance{node, service}, WriteCatalogService, out)) continue;
       std::set<std::string_view>& tags = tags_by_name[service->name];
       for (const std::string_view tag : service->tags) tags.insert(tag);
     }
@@ -231,9 +231,9 @@ Status ListServiceNames(Call& call) {
   return call.RenderJson(std::move(render), filter->queue());
 }
 
-Status ShowNodeWithServices(Call& call, bool as_list) {
-  const auto show = [](Output& out, const Service& service) { Show(out, service); };
-  const Result<Filter> filter = Filter::Of(call.request["filter"], *Specimen().service, show);
+Status GetNodeWithServices(Call& call, bool as_list) {
+  const auto write_item = [](Output& out, const Service& service) { WriteJson(out, service); };
+  const Result<Filter> filter = Filter::Of(call.request["filter"], *Specimen().service, write_item);
   const std::string name = Lower(call.request.name);
   const Node* node = call.store().Find<Node>(name);
   if (node == nullptr) node = call.store().Linked<Node>(By::kName, name).first();
@@ -248,12 +248,12 @@ Status ShowNodeWithServices(Call& call, bool as_list) {
   for (const Service& service : all) {
     if (call.rights().Reads(Resource::kService, service.name)) services.push_back(&service);
   }
-  auto render = [node, services = std::move(services), filter = *filter, show, as_list, as_null](Output& out) {
+  auto render = [node, services = std::move(services), filter = *filter, write_item, as_list, as_null](Output& out) {
     RETURN_IF_ERROR(filter.Prepare(out));
-    Show(out.Object().Key("Node"), *node);
+    WriteJson(out.Object().Key("Node"), *node);
     as_null ? out.Raw("Services", "null") : as_list ? out.Array("Services") : out.Object("Services");
     for (const Service* service : services) {
-      if (!out.full() && filter.Passes(*service, show, out)) Show(as_list ? out : out.Key(service->id), *service);
+      if (!out.full() && filter.Passes(*service, write_item, out)) WriteJson(as_list ? out : out.Key(service->id), *service);
     }
     return Status();
   };
@@ -281,9 +281,9 @@ Routes CatalogRoutes() {
       {"GET", "/v1/catalog/datacenters", ListDatacenters, Route::kLocal | Route::kOpen},
       {"GET", "/v1/catalog/nodes", ListNodes, kList},
       {"GET", "/v1/catalog/services", ListServiceNames, kList},
-      {"GET", "/v1/catalog/service/", [](Call& call) { return ListInstances(call, ShowFlat, false); }, kList, kService},
-      {"GET", "/v1/catalog/node/", [](Call& call) { return ShowNodeWithServices(call, false); }, kList, kNode},
-      {"GET", "/v1/catalog/node-services/", [](Call& call) { return ShowNodeWithServices(call, true); }, kList, kNode},
+      {"GET", "/v1/catalog/service/", [](Call& call) { return ListInstances(call, WriteCatalogService, false); }, kList, kService},
+      {"GET", "/v1/catalog/node/", [](Call& call) { return GetNodeWithServices(call, false); }, kList, kNode},
+      {"GET", "/v1/catalog/node-services/", [](Call& call) { return GetNodeWithServices(call, true); }, kList, kNode},
       {"GET", "/v1/catalog/connect/", ListNoProxies, kList, kService},
       {"GET", "/v1/health/service/", ListHealthOfService, kList, kService},
       {"GET", "/v1/health/node/", ListChecksOf<About::kNodeChecks, By::kNode>, kList, kNode},

@@ -33,7 +33,7 @@ Status ListPeers(Call& call) {
 // ---- the agent
 
 // One of the cluster, or with no id a host of `quorate agent`.
-void ShowMember(Output& out, const Member& member, const Node* node, const std::string& datacenter,
+void WriteMember(Output& out, const Member& member, const Node* node, const std::string& datacenter,
                 const std::string& suffix = {}) {
   out.Object()
       .Text("Name", member.name + suffix)
@@ -67,11 +67,11 @@ Status ListMembers(Call& call) {
   }
   return call.RenderArray(std::move(items),
                           [wan, datacenter = call.options().datacenter](Output& out, const auto& item) {
-                            ShowMember(out, item.first, item.second, datacenter, wan ? "." + datacenter : "");
+                            WriteMember(out, item.first, item.second, datacenter, wan ? "." + datacenter : "");
                           });
 }
 
-void ShowStats(Output& out, const Call& call, const Member& self) {
+void WriteStats(Output& out, const Call& call, const Member& self) {
   const Group::View view = call.api.group().view();
   const bool leads = self.id && view.leader == self.id;
   const std::string index = std::to_string(view.index);
@@ -85,7 +85,7 @@ void ShowStats(Output& out, const Call& call, const Member& self) {
   out.Text("state", leads ? "Leader" : "Follower").Text("term", std::to_string(view.term)).End().End();
 }
 
-Status ShowSelf(Call& call) {
+Status GetSelf(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAgent, call.node()));
   const Options& options = call.options();
   const Node* known = call.store().Find<Node>(Lower(call.node()));
@@ -113,12 +113,12 @@ Status ShowSelf(Call& call) {
       .Text("PrimaryDatacenter", options.datacenter)
       .Text("SessionTTLMin", DurationText(options.session_ttl_min_ns))
       .End();
-  ShowMember(out.Raw("Coord", kNowhere).Key("Member"), self, known, options.datacenter);
-  ShowStats(out, call, self);
+  WriteMember(out.Raw("Coord", kNowhere).Key("Member"), self, known, options.datacenter);
+  WriteStats(out, call, self);
   return call.Json(out.Map("Meta", node.meta, "{}"));
 }
 
-Status ShowMetrics(Call& call) {
+Status GetMetrics(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kAgent, call.node()));
   const std::string text = call.api.group().metrics();
   if (call.request["format"] == "prometheus") return call.Send(200, "text/plain; version=0.0.4; charset=utf-8", text);
@@ -176,14 +176,14 @@ Status ForceLeave(Call& call) {
     if (member.name != call.request.name) continue;
     if (member.alive) return call.Send(200);
     if (member.id) return NotHere("a member leaves by `quorate member remove`");
-    return call.Write({Op(Verb::kDelete, Node{member.name})}, Call::SayNothing);
+    return call.Write({Op(Verb::kDelete, Node{member.name})}, Call::RespondEmpty);
   }
   return Error("agent: No node found with name '" + call.request.name + "'");
 }
 
 // ---- the operator
 
-Status ShowRaft(Call& call) {
+Status GetRaftConfiguration(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
   const Group::View view = call.api.group().view();
   Output out;
@@ -213,7 +213,7 @@ Status RemovePeer(Call& call) {
   return Error(how + " " + Quote(call.request[how]) + " was not found in the Raft configuration");
 }
 
-Status ShowAutopilotHealth(Call& call) {
+Status GetAutopilotHealth(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
   const std::vector<Member> members = call.api.group().members();
   const bool healthy = std::ranges::all_of(members, &Member::alive);
@@ -233,7 +233,7 @@ Status ShowAutopilotHealth(Call& call) {
 }
 
 // What this cluster does, in autopilot's words: nobody is removed for being dead, and who has caught up votes.
-Status ShowAutopilot(Call& call) {
+Status GetAutopilotConfiguration(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kRead, Resource::kOperator));
   Output out;
   out.Object()
@@ -257,17 +257,17 @@ Routes ClusterRoutes() {
       {"GET", "/v1/status/leader", [](Call& call) { return call.Json(Output().Text({}, LeaderAddress(call.api))); },
        kAnybody},
       {"GET", "/v1/status/peers", ListPeers, kAnybody},
-      {"GET", "/v1/agent/self", ShowSelf, Route::kLocal},
+      {"GET", "/v1/agent/self", GetSelf, Route::kLocal},
       {"GET", "/v1/agent/members", ListMembers, Route::kLocal},
-      {"GET", "/v1/agent/metrics", ShowMetrics, Route::kLocal},
+      {"GET", "/v1/agent/metrics", GetMetrics, Route::kLocal},
       {"PUT", "/v1/agent/token/", SetAgentToken, Route::kOfAcls},
       {"PUT", "/v1/agent/reload", Reload, Route::kLocal},
       {"PUT", "/v1/agent/join/", Join},
       {"PUT", "/v1/agent/force-leave/", ForceLeave},
-      {"GET", "/v1/operator/raft/configuration", ShowRaft},
+      {"GET", "/v1/operator/raft/configuration", GetRaftConfiguration},
       {"DELETE", "/v1/operator/raft/peer", RemovePeer},
-      {"GET", "/v1/operator/autopilot/health", ShowAutopilotHealth},
-      {"GET", "/v1/operator/autopilot/configuration", ShowAutopilot},
+      {"GET", "/v1/operator/autopilot/health", GetAutopilotHealth},
+      {"GET", "/v1/operator/autopilot/configuration", GetAutopilotConfiguration},
   };
   for (const char* path : {"/v1/agent/connect/", "/v1/connect/", "/v1/config", "/v1/config/", "/v1/discovery-chain/",
                            "/v1/catalog/gateway-services/", "/v1/agent/leave", "/v1/agent/monitor", "/v1/agent/host",

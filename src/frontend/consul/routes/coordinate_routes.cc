@@ -29,20 +29,20 @@ Status UpdateCoordinate(Call& call) {
       .Raw("Error", RealText(given.error))
       .Raw("Adjustment", RealText(given.adjustment))
       .Raw("Height", RealText(given.height));
-  return call.Write({Op(Verb::kSet, Note{kCoordinateNote + node, out.Take()})}, Call::SayNothing);
+  return call.Write({Op(Verb::kSet, Note{kCoordinateNote + node, out.Take()})}, Call::RespondEmpty);
 }
 
 Status ListCoordinates(Call& call) {
   if (call.Blocks(About::kNotes)) return {};
-  const std::string asked = Lower(call.request.name);
-  if (!call.rights().ReadsAny(Resource::kNode)) return asked.empty() ? call.Json("[]") : call.Send(404);
+  const std::string requested_node = Lower(call.request.name);
+  if (!call.rights().ReadsAny(Resource::kNode)) return requested_node.empty() ? call.Json("[]") : call.Send(404);
   std::vector<std::pair<std::string_view, const Note*>> items;
-  for (const Note& note : call.store().All<Note>(kCoordinateNote + asked)) {
+  for (const Note& note : call.store().All<Note>(kCoordinateNote + requested_node)) {
     const std::string_view node = std::string_view(note.id).substr(std::string_view(kCoordinateNote).size());
-    if (!asked.empty() && (Lower(node) != asked || !Input(note.text).root())) break;
+    if (!requested_node.empty() && (Lower(node) != requested_node || !Input(note.text).root())) break;
     if (call.rights().Reads(Resource::kNode, node)) items.emplace_back(node, &note);
   }
-  if (items.empty() && !asked.empty()) return call.Send(404);
+  if (items.empty() && !requested_node.empty()) return call.Send(404);
   return call.RenderArray(std::move(items), [](Output& out, const auto& item) {
     Input coordinate(item.second->text);  // a restore brings any text
     if (coordinate.root())

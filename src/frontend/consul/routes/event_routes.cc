@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t kEventBytesMax = 512;
 
-void ShowEvent(Output& out, const Event& event) {
+void WriteEvent(Output& out, const Event& event) {
   out.Object().Text("ID", event.id).Text("Name", event.name).Base64("Payload", event.payload);
   out.Text("NodeFilter", event.node_filter)
       .Text("ServiceFilter", event.service_filter)
@@ -37,7 +37,7 @@ Status FireEvent(Call& call) {
   }
   return call.Write({Op(Verb::kSet, event)}, [event](Call& same, const Outcome&) {
     Output out;
-    ShowEvent(out, event);
+    WriteEvent(out, event);
     return same.Json(out);
   });
 }
@@ -90,13 +90,13 @@ Status ListEvents(Call& call) {
     out.Array();
     for (const Event* event : events) {
       if (!IsForNode(*event, node, services, out)) continue;
-      ShowEvent(out, *event);
+      WriteEvent(out, *event);
       *index = IndexOfEvent(event->id);
     }
     return Status();
   };
   const std::string topic = TopicOf(About::kEvents);
-  auto answer = [index, topic, listed_at = IndexOf(call.store(), topic)](Call& same, Output& out) {
+  auto respond = [index, topic, listed_at = IndexOf(call.store(), topic)](Call& same, Output& out) {
     if (*index == same.request.index) {
       // An event may have been fired while the list was built in the background.
       if (IndexOf(same.store(), topic) != listed_at) return ListEvents(same);
@@ -105,7 +105,7 @@ Status ListEvents(Call& call) {
     same.Header("X-Consul-Index", std::to_string(*index));
     return Call::SendJson(same, out);
   };
-  return call.RenderJson(std::move(render), RenderQueue::kPatterns, std::move(answer));
+  return call.RenderJson(std::move(render), RenderQueue::kPatterns, std::move(respond));
 }
 
 }  // namespace

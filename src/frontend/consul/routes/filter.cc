@@ -77,8 +77,8 @@ class FilterParser {
       Expression& all = any.parts.emplace_back();
       do {
         all.parts.push_back(Operand(depth));
-      } while (in_.TakeWord("and"));
-    } while (in_.TakeWord("or"));
+      } while (in_.ConsumeWord("and"));
+    } while (in_.ConsumeWord("or"));
     return any;
   }
   std::size_t pattern_bytes() const { return pattern_bytes_; }
@@ -86,8 +86,8 @@ class FilterParser {
  private:
   Expression Operand(int depth) {
     if (depth > kFilterDepthMax || ++operands_ > kComparisonsMax) in_.Fail("the expression is too large");
-    if (in_.TakeWord("not")) return {Is::kAll, true, {Operand(depth + 1)}};
-    if (!in_.Take("(")) return Comparison();
+    if (in_.ConsumeWord("not")) return {Is::kAll, true, {Operand(depth + 1)}};
+    if (!in_.Consume("(")) return Comparison();
     Expression inner = Alternatives(depth + 1);
     in_.Expect(")");
     return inner;
@@ -97,9 +97,9 @@ class FilterParser {
   Texts Term() {
     Texts parts{in_.Text("-")};
     for (;;) {
-      if (in_.Take(".")) {
+      if (in_.Consume(".")) {
         parts.push_back(in_.Word("-"));
-      } else if (in_.Take("[")) {
+      } else if (in_.Consume("[")) {
         parts.push_back(in_.Text());
         in_.Expect("]");
       } else {
@@ -110,20 +110,20 @@ class FilterParser {
 
   Expression Comparison() {
     Expression one{.is = Is::kIn, .selector = Term()};
-    const bool is = in_.TakeWord("is");
-    const bool differs = !is && in_.Take("!=");
-    one.negated = differs || in_.TakeWord("not");
+    const bool is = in_.ConsumeWord("is");
+    const bool differs = !is && in_.Consume("!=");
+    one.negated = differs || in_.ConsumeWord("not");
     if (is) {
       one.is = Is::kEmpty;
       in_.Expect("empty");
-    } else if (!differs && in_.TakeWord("in")) {
+    } else if (!differs && in_.ConsumeWord("in")) {
       one.value = Dotted(std::exchange(one.selector, Term()));
     } else {
-      if (differs || (!one.negated && in_.Take("=="))) {
+      if (differs || (!one.negated && in_.Consume("=="))) {
         one.is = Is::kEqual;
-      } else if (in_.TakeWord("matches")) {
+      } else if (in_.ConsumeWord("matches")) {
         one.is = Is::kMatch;
-      } else if (!in_.TakeWord("contains")) {
+      } else if (!in_.ConsumeWord("contains")) {
         in_.Miss("==, !=, in, contains, matches or is");
       }
       one.value = Dotted(Term());
@@ -187,9 +187,9 @@ bool EvaluateAtPath(const Expression& one, Value at, std::size_t depth, Output& 
 
 bool EvaluateForAnyCheck(const Expression& one, const Instance& instance, Output& out) {
   return instance.AnyCheck([&](const Check* check) {
-    Output shown;
-    Show(shown, *check, instance.service);
-    const std::string json = shown.Take();
+    Output writer;
+    WriteJson(writer, *check, instance.service);
+    const std::string json = writer.Take();
     return !out.Spend(json.size()) || EvaluateAtPath(one, Input(json).root(), 1, out);
   });
 }
@@ -233,7 +233,7 @@ bool Filter::Passes(const Instance& instance, Output& out) const {
     sample.checks.push_back(check);
     return true;
   });
-  return Evaluate(Shown(sample, [](Output& shown, const Instance& one) { Show(shown, one); }), &instance, out);
+  return Evaluate(ToJson(sample, [](Output& writer, const Instance& one) { WriteJson(writer, one); }), &instance, out);
 }
 
 bool Filter::Evaluate(std::string_view json, const Instance* with_checks, Output& out) const {

@@ -21,8 +21,8 @@ class Filter {
  public:
   // `show(out, item)` writes an item; `specimen` is show.h's. The empty text lets all pass.
   template <class Item, class Shower>
-  static Result<Filter> Of(std::string_view text, const Item& specimen, Shower show) {
-    return text.empty() ? Filter() : Parse(text, Shown(specimen, show));
+  static Result<Filter> Of(std::string_view text, const Item& specimen, Shower write_item) {
+    return text.empty() ? Filter() : Parse(text, ToJson(specimen, write_item));
   }
   RenderQueue queue() const { return patterns_ == Patterns::kNone ? RenderQueue::kPlain : RenderQueue::kPatterns; }
 
@@ -32,8 +32,8 @@ class Filter {
   // Compiles the regular expressions that were too long to compile while parsing. Call it before Passes.
   Status Prepare(Output& out) const;
   template <class Item, class Shower>
-  bool Passes(const Item& item, Shower show, Output& out) const {
-    return root_ == nullptr || (!out.full() && Evaluate(Shown(item, show), nullptr, out));
+  bool Passes(const Item& item, Shower write_item, Output& out) const {
+    return root_ == nullptr || (!out.full() && Evaluate(ToJson(item, write_item), nullptr, out));
   }
   // For an instance that is shown with its checks. It looks at one check at a time, because together they can be far
   // larger than the state: each repeats the tags of the service.
@@ -41,9 +41,9 @@ class Filter {
 
  private:
   template <class Item, class Shower>
-  static std::string Shown(const Item& item, Shower show) {
+  static std::string ToJson(const Item& item, Shower write_item) {
     Output out;
-    show(out, item);
+    write_item(out, item);
     return out.Take();
   }
   static Result<Filter> Parse(std::string_view text, std::string_view specimen);

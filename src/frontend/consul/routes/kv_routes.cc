@@ -69,7 +69,7 @@ Status ListKeys(Call& call) {
     if (names) {
       out.Text({}, item.first);
     } else {
-      Show(out, *item.second);
+      WriteJson(out, *item.second);
     }
   });
 }
@@ -92,11 +92,11 @@ Status GetKey(Call& call) {
     return call.Send(200, "text/plain", entry->value);
   }
   Output out;
-  Show(out.Array(), *entry);
+  WriteJson(out.Array(), *entry);
   return call.Json(out);
 }
 
-Status SayWhether(Call& call, const Outcome& outcome) {
+Status RespondWithSuccessFlag(Call& call, const Outcome& outcome) {
   if (!outcome.failures.empty())
     return outcome.failures[0].declined ? call.Json("false") : Error(outcome.failures[0].text);
   if (!outcome.results.empty() && call.request.Has("modify-index")) {
@@ -120,7 +120,7 @@ Status PutKey(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kKey, entry.key));
   if (verb == Verb::kLock && !entry.session.empty()) RETURN_IF_ERROR(CheckId("session", entry.session));
   entry.value = std::move(request.body);
-  return call.Propose({Op(verb, entry)}, SayWhether);
+  return call.Propose({Op(verb, entry)}, RespondWithSuccessFlag);
 }
 
 Status DeleteKey(Call& call) {
@@ -128,11 +128,11 @@ Status DeleteKey(Call& call) {
   RETURN_IF_ERROR(AtMostOneOf(request, {"cas", "recurse"}));
   Entry entry{request.name};
   if (request.Has("recurse"))
-    return call.rights().WritesTree(entry.key) ? call.Propose({Op(Verb::kDeleteTree, entry)}, SayWhether) : Denied();
+    return call.rights().WritesTree(entry.key) ? call.Propose({Op(Verb::kDeleteTree, entry)}, RespondWithSuccessFlag) : Denied();
   if (entry.key.empty()) return BadRequest("Missing key name");
   RETURN_IF_ERROR(ReadNumber(request, "cas", &entry.modify_index));
   RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kKey, entry.key));
-  return call.Propose({Op(request.Has("cas") ? Verb::kDeleteCas : Verb::kDelete, entry)}, SayWhether);
+  return call.Propose({Op(request.Has("cas") ? Verb::kDeleteCas : Verb::kDelete, entry)}, RespondWithSuccessFlag);
 }
 
 }  // namespace

@@ -6,7 +6,7 @@
 namespace quorate::frontend::consul {
 namespace {
 
-void ShowLegacy(Output& out, const Token& token) {
+void WriteLegacyToken(Output& out, const Token& token) {
   if (token.legacy_type.empty()) return;
   out.Object().Text("ID", token.secret).Text("Name", token.description).Text("Type", token.legacy_type);
   out.Text("Rules", token.legacy_rules).Indexes(token).End();
@@ -25,7 +25,7 @@ Status SaveLegacy(Call& call, Token token) {
     return Error("Cannot use legacy endpoint to modify a non-legacy token");
   token.id = old == nullptr ? NewUuid(call.api.group().random) : old->id;
   token.created_ns = old == nullptr ? call.api.group().clock.WallNs() : old->created_ns;
-  return call.Write({Op(Verb::kSet, token)}, Call::SayId(token.secret));
+  return call.Write({Op(Verb::kSet, token)}, Call::RespondWithId(token.secret));
 }
 
 Status PutLegacy(Call& call, bool updates) {
@@ -50,7 +50,7 @@ Status DestroyLegacy(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
   if (call.request.name == kAnonymousSecret) return Denied("Cannot delete anonymous token");
   const Token* token = call.api.authority().TokenOf(call.store(), call.request.name);
-  return token == nullptr ? call.Json("true") : call.Write({Op(Verb::kDelete, Token{token->id})}, Call::SayTrue);
+  return token == nullptr ? call.Json("true") : call.Write({Op(Verb::kDelete, Token{token->id})}, Call::RespondTrue);
 }
 
 Status ListLegacy(Call& call) {
@@ -60,7 +60,7 @@ Status ListLegacy(Call& call) {
   std::vector<const Token*> tokens;
   for (const Token& token : secret.empty() ? call.store().All<Token>() : call.store().Linked<Token>(By::kName, secret))
     tokens.push_back(&token);
-  return call.RenderArray(std::move(tokens), [](Output& out, const Token* token) { ShowLegacy(out, *token); });
+  return call.RenderArray(std::move(tokens), [](Output& out, const Token* token) { WriteLegacyToken(out, *token); });
 }
 
 Status TranslateRules(Call& call) {

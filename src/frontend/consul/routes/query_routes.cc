@@ -21,7 +21,7 @@ Status MayDefine(const Call& call, const PreparedQuery& query) {
   return IsNamed(query) ? call.Need(Level::kWrite, Resource::kQuery, query.name) : Status();
 }
 
-Output& ShowQuery(Output& out, const Rights& rights, const PreparedQuery& query) {
+Output& WriteQuery(Output& out, const Rights& rights, const PreparedQuery& query) {
   out.Object().Text("ID", query.id).Text("Name", query.name).Text("Session", query.session);
   out.Text("Token", query.token.empty() || rights.Writes(Resource::kAcl) ? query.token : kHiddenSecret);
   out.Object("Template")
@@ -69,12 +69,12 @@ Status PutQuery(Call& call) {
   if (!creates) RETURN_IF_ERROR(MayReplace(call));
   RETURN_IF_ERROR(CheckQuery(query));
   query.id = creates ? NewUuid(call.api.group().random) : call.request.name;
-  return call.Write({Op(Verb::kSet, query)}, creates ? Call::SayId(query.id) : Call::SayNothing);
+  return call.Write({Op(Verb::kSet, query)}, creates ? Call::RespondWithId(query.id) : Call::RespondEmpty);
 }
 
 Status DeleteQuery(Call& call) {
   RETURN_IF_ERROR(MayReplace(call));
-  return call.Write({Op(Verb::kDelete, PreparedQuery{call.request.name})}, Call::SayNothing);
+  return call.Write({Op(Verb::kDelete, PreparedQuery{call.request.name})}, Call::RespondEmpty);
 }
 
 Status ListQueries(Call& call) {
@@ -85,7 +85,7 @@ Status ListQueries(Call& call) {
     if (MayList(call.rights(), query)) queries.push_back(&query);
   }
   return call.RenderArray(std::move(queries), [rights = call.shared_rights()](Output& out, const PreparedQuery* query) {
-    ShowQuery(out, *rights, *query);
+    WriteQuery(out, *rights, *query);
   });
 }
 
@@ -118,9 +118,9 @@ Status ExecuteQuery(Call& call, const PreparedQuery& query) {
                           datacenter = call.options().datacenter, known_leader = call.api.leaderless_ns() == 0,
                           consistency = call.request.consistency()](Output& out) {
     out.Object().Text("Service", service).Array("Nodes");
-    for (auto one = found.begin(); one != found.end() && !out.full(); ++one) Show(out, *one, NoTags::kNull);
+    for (auto one = found.begin(); one != found.end() && !out.full(); ++one) WriteJson(out, *one, NoTags::kNull);
     out.End().Object("DNS").Text("TTL", ttl).End().Text("Datacenter", datacenter).Number("Failovers", 0);
-    ShowQueryMeta(out, known_leader, consistency);
+    WriteQueryMeta(out, known_leader, consistency);
     return Status();
   });
 }
@@ -133,9 +133,9 @@ Status UseQuery(Call& call, std::string_view name, bool executes) {
   if (!query.ok()) return query.status();
   if (executes) return ExecuteQuery(call, *query);
   Output out;
-  ShowQuery(out.Object().Key("Query"), call.rights(), *query);
+  WriteQuery(out.Object().Key("Query"), call.rights(), *query);
   call.IndexHeaders(1);
-  ShowQueryMeta(out, call.api.leaderless_ns() == 0, call.request.consistency());
+  WriteQueryMeta(out, call.api.leaderless_ns() == 0, call.request.consistency());
   return call.Json(out);
 }
 
@@ -147,7 +147,7 @@ Status GetQuery(Call& call) {
   const PreparedQuery* query = call.store().Find<PreparedQuery>(Lower(name));
   if (query == nullptr) return Status::NotFound("Query not found");
   if (IsNamed(*query) && !MayList(call.rights(), *query)) return Denied();
-  return call.Blocks(About::kQueries) ? Status() : call.Json(ShowQuery(Output().Array(), call.rights(), *query));
+  return call.Blocks(About::kQueries) ? Status() : call.Json(WriteQuery(Output().Array(), call.rights(), *query));
 }
 
 }  // namespace

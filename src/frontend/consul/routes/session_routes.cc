@@ -40,7 +40,7 @@ Status CreateSession(Call& call) {
     return Error("Invalid Behavior setting '" + behaviour + "'");
   RETURN_IF_ERROR(CheckTtl(session, call.options().session_ttl_min_ns));
   session.id = NewUuid(call.api.group().random);
-  return call.Write({Op(Verb::kSet, session)}, Call::SayId(session.id));
+  return call.Write({Op(Verb::kSet, session)}, Call::RespondWithId(session.id));
 }
 
 Status ChangeSession(Call& call, Verb verb, Call::Then then) {
@@ -51,40 +51,40 @@ Status ChangeSession(Call& call, Verb verb, Call::Then then) {
   return call.Write({Op(verb, Session{call.request.name})}, std::move(then));
 }
 
-Status SayRenewed(Call& call, const Outcome& outcome) {
+Status RespondWithRenewedSession(Call& call, const Outcome& outcome) {
   if (outcome.results.empty()) return Status::NotFound("Session id '" + call.request.name + "' not found");
   Output out;
-  Show(out.Array(), Unpack<Session>(outcome.results[0]).value_or(Session()));
+  WriteJson(out.Array(), Unpack<Session>(outcome.results[0]).value_or(Session()));
   return call.Json(out);
 }
 
-Status ShowSessions(Call& call, const std::string& topic, Store::Range<Session> sessions) {
+Status RespondWithSessions(Call& call, const std::string& topic, Store::Range<Session> sessions) {
   if (call.Blocks({topic})) return {};
   if (!call.rights().ReadsAny(Resource::kSession)) return call.Json("[]");
   std::vector<const Session*> visible;
   for (const Session& session : sessions) {
     if (call.rights().Reads(Resource::kSession, session.node)) visible.push_back(&session);
   }
-  return call.RenderArray(std::move(visible), [](Output& out, const Session* session) { Show(out, *session); });
+  return call.RenderArray(std::move(visible), [](Output& out, const Session* session) { WriteJson(out, *session); });
 }
 
 Status GetSession(Call& call) {
   const std::string id = Lower(call.request.name);
   RETURN_IF_ERROR(CheckId("session", id));
-  return ShowSessions(call, TopicOf(About::kSession, id), call.store().All<Session>(id));
+  return RespondWithSessions(call, TopicOf(About::kSession, id), call.store().All<Session>(id));
 }
 
 Status ListSessions(Call& call) {
   const std::string node = Lower(call.request.name);
-  return ShowSessions(call, TopicOf(About::kSessions),
+  return RespondWithSessions(call, TopicOf(About::kSessions),
                       node.empty() ? call.store().All<Session>() : call.store().Linked<Session>(By::kNode, node));
 }
 
 }  // namespace
 
 Routes SessionRoutes() {
-  const auto destroy = [](Call& call) { return ChangeSession(call, Verb::kDelete, Call::SayTrue); };
-  const auto renew = [](Call& call) { return ChangeSession(call, Verb::kRenew, SayRenewed); };
+  const auto destroy = [](Call& call) { return ChangeSession(call, Verb::kDelete, Call::RespondTrue); };
+  const auto renew = [](Call& call) { return ChangeSession(call, Verb::kRenew, RespondWithRenewedSession); };
   return {
       {"PUT", "/v1/session/create", CreateSession, Route::kBlind},
       {"PUT", "/v1/session/destroy/", destroy, Route::kBlind, "Missing session"},

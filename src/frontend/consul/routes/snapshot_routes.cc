@@ -41,11 +41,11 @@ Status SendExport(Call& call, std::uint64_t most, const char* type, std::functio
     *body = CommandOf(all).operations;
     return encode(body.get());
   };
-  auto answer = [type, body, index = call.api.group().view().index](Call& same, Output&) {
+  auto respond = [type, body, index = call.api.group().view().index](Call& same, Output&) {
     same.IndexHeaders(index);
     return same.Send(200, type, std::move(*body));
   };
-  return call.Render(std::move(render), RenderQueue::kPlain, std::move(answer));
+  return call.Render(std::move(render), RenderQueue::kPlain, std::move(respond));
 }
 
 Result<Operations> ImportsIn(std::string bytes) {
@@ -60,7 +60,7 @@ Result<Operations> ImportsIn(std::string bytes) {
 }
 
 // It may have replaced this member's node.
-Status SayImported(Call& call, const Outcome&) {
+Status RegisterBuiltinsAndRespond(Call& call, const Outcome&) {
   call.api.roster().WhenEnrolled(call.Later([](Call& same) { return same.Send(200); }));
   return {};
 }
@@ -96,7 +96,7 @@ Status RestoreSnapshot(Call& call) {
     }
     all.push_back(std::move(one));
   }
-  return call.Write(all, SayImported);
+  return call.Write(all, RegisterBuiltinsAndRespond);
 }
 
 Status GetImported(Call& call) {
@@ -107,7 +107,7 @@ Status GetImported(Call& call) {
 Status PutImported(Call& call) {
   RETURN_IF_ERROR(call.Need(Level::kWrite, Resource::kAcl));
   const Result<Operations> all = ImportsIn(std::move(call.request.body));
-  return all.ok() ? call.Write(*all, SayImported) : all.status();
+  return all.ok() ? call.Write(*all, RegisterBuiltinsAndRespond) : all.status();
 }
 
 }  // namespace

@@ -91,23 +91,23 @@ LinkedServices LinkedServicesOf(const Store& store, const Outcome& outcome) {
   return services;
 }
 
-void ShowResult(Output& out, const Rights& rights, const Packed& result, const LinkedServices& services) {
+void WriteResult(Output& out, const Rights& rights, const Packed& result, const LinkedServices& services) {
   if (const auto entry = Unpack<Entry>(result); entry && rights.Reads(Resource::kKey, entry->key)) {
-    Show(out.Object().Key("KV"), *entry);
+    WriteJson(out.Object().Key("KV"), *entry);
   } else if (const auto node = Unpack<Node>(result); node && rights.Reads(Resource::kNode, node->name)) {
-    Show(out.Object().Key("Node"), *node);
+    WriteJson(out.Object().Key("Node"), *node);
   } else if (const auto service = Unpack<Service>(result); service && rights.Reads(Resource::kService, service->name)) {
-    Show(out.Object().Key("Service"), *service, NoTags::kNull);
+    WriteJson(out.Object().Key("Service"), *service, NoTags::kNull);
   } else if (const auto check = Unpack<Check>(result); check && rights.SeesAlone(*check)) {
     const auto linked = services.find(OnNode(check->node, check->service_id));
-    Show(out.Object().Key("Check"), *check, linked == services.end() ? nullptr : &linked->second, NoTags::kNull);
+    WriteJson(out.Object().Key("Check"), *check, linked == services.end() ? nullptr : &linked->second, NoTags::kNull);
   } else {
     return;
   }
   out.End();
 }
 
-Status AnswerTxn(Call& call, Outcome outcome, bool writes) {
+Status RespondToTxn(Call& call, Outcome outcome, bool writes) {
   const int status = outcome.failures.empty() ? 200 : 409;
   if (!writes) call.LeaderHeaders();
   LinkedServices services = LinkedServicesOf(call.store(), outcome);
@@ -116,7 +116,7 @@ Status AnswerTxn(Call& call, Outcome outcome, bool writes) {
     if (outcome.failures.empty()) {
       out.Object().Array("Results");
       for (const Packed& result : outcome.results) {
-        if (out.Spend(result.bytes.size())) ShowResult(out, *rights, result, services);
+        if (out.Spend(result.bytes.size())) WriteResult(out, *rights, result, services);
       }
       out.End().Raw("Errors", "null");
     } else {
@@ -125,7 +125,7 @@ Status AnswerTxn(Call& call, Outcome outcome, bool writes) {
         out.Object().Number("OpIndex", failure.operation).Text("What", failure.text).End();
       out.End();
     }
-    if (!writes) ShowQueryMeta(out, known_leader, "");
+    if (!writes) WriteQueryMeta(out, known_leader, "");
     return Status();
   };
   return call.RenderJson(std::move(render), RenderQueue::kPlain,
@@ -137,13 +137,13 @@ std::uint64_t BytesRead(const Store& store, const Operations& operations) {
   std::uint64_t bytes = 0;
   for (const auto& [verb, record] : operations) {
     if (verb != Verb::kGet && verb != Verb::kGetOrEmpty && verb != Verb::kGetTree) continue;
-    const std::optional<Entry> asked = Unpack<Entry>(record);
-    if (!asked) {
+    const std::optional<Entry> requested = Unpack<Entry>(record);
+    if (!requested) {
       bytes += kJsonBytesMax;
       continue;
     }
-    for (const Entry& entry : store.All<Entry>(asked->key)) {
-      if (bytes > kResultBytesMax || (verb != Verb::kGetTree && entry.key != asked->key)) break;
+    for (const Entry& entry : store.All<Entry>(requested->key)) {
+      if (bytes > kResultBytesMax || (verb != Verb::kGetTree && entry.key != requested->key)) break;
       bytes += entry.key.size() + entry.value.size() + kResultOverheadBytes;
     }
   }
@@ -176,11 +176,11 @@ Status RunTxn(Call& call) {
     }
   }
   RETURN_IF_ERROR(in.status("Failed to parse body: "));
-  if (!refused.failures.empty()) return AnswerTxn(call, refused, writes);
-  if (writes && !call.ReserveAnswer(BytesRead(call.store(), operations))) return {};
+  if (!refused.failures.empty()) return RespondToTxn(call, refused, writes);
+  if (writes && !call.ReserveResponse(BytesRead(call.store(), operations))) return {};
   if (writes)
-    return call.Propose(operations, [](Call& same, const Outcome& outcome) { return AnswerTxn(same, outcome, true); });
-  return !call.request.stale && call.Confirms() ? Status() : AnswerTxn(call, Read(call.store(), operations), false);
+    return call.Propose(operations, [](Call& same, const Outcome& outcome) { return RespondToTxn(same, outcome, true); });
+  return !call.request.stale && call.Confirms() ? Status() : RespondToTxn(call, Read(call.store(), operations), false);
 }
 
 }  // namespace

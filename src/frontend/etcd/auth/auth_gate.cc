@@ -192,7 +192,7 @@ std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, n
   if (who == nullptr) who = std::make_shared<CallAuth>();
   coord::RequestContext context;
   context.deadline_ns = call.deadline_ns();
-  context.who = who->Show();
+  context.who = who->GetCredential();
   auto admission = std::make_shared<Admission>(std::move(who), std::move(open), call);
   wiring_.backend.Admit(context, RightOf(rule), [admission](const Status& may) { admission->Answer(may); });
   if (admission->handler != nullptr) return std::move(admission->handler);
@@ -211,7 +211,7 @@ std::shared_ptr<CallAuth> AuthGate::Identify(const net::ServerCall& call) const 
     certificate = UserOfCertificate(call.certificate_name(), wiring_.options.space_name);
   }
   if (certificate.empty()) return nullptr;
-  return std::make_shared<CallAuth>(coord::ShownUser{std::move(certificate)});
+  return std::make_shared<CallAuth>(coord::UserCredential{std::move(certificate)});
 }
 
 }  // namespace quorate::frontend::etcd

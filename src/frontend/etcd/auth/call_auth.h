@@ -26,10 +26,10 @@ class CallAuth {
   explicit CallAuth(coord::Credential known = {}) : known_(std::move(known)) {}
   CallAuth(TokenProvider& tokens, std::string token)
       : known_(tokens.Show(token)),
-        tokens_(std::holds_alternative<coord::ShownToken>(known_) ? nullptr : &tokens),
+        tokens_(std::holds_alternative<coord::TokenCredential>(known_) ? nullptr : &tokens),
         token_(std::move(token)) {}
 
-  coord::Credential Show() const { return tokens_ == nullptr ? known_ : tokens_->Show(token_); }
+  coord::Credential GetCredential() const { return tokens_ == nullptr ? known_ : tokens_->Show(token_); }
 
  private:
   const coord::Credential known_;

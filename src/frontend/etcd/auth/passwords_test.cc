@@ -34,19 +34,19 @@ class HoldingExecutor final : public env::Executor {
 };
 
 TEST(PasswordsTest, WhoComesWhileTooManyWaitIsAnsweredToo) {
-  constexpr std::size_t kAsked = Passwords::kWaitingMax + 2;  // one is being looked at
+  constexpr std::size_t kRequests = Passwords::kWaitingMax + 2;  // one is being looked at
   HoldingExecutor executor;
   env::OsRandom random;
   Passwords passwords(executor, random, kBcryptCostMin, /*apart=*/true);
-  std::size_t answered = 0, refused = 0;
-  for (std::size_t i = 0; i < kAsked; ++i) {
+  std::size_t completed = 0, refused = 0;
+  for (std::size_t i = 0; i < kRequests; ++i) {
     passwords.Check("secret", "no hash", [&](const Result<bool>& good) {
-      ++answered;
+      ++completed;
       refused += good.ok() ? 0 : 1;
     });
   }
   executor.Open();
-  EXPECT_TRUE(executor.RunUntil([&] { return answered == kAsked; }));
+  EXPECT_TRUE(executor.RunUntil([&] { return completed == kRequests; }));
   EXPECT_GE(refused, 1u);
   EXPECT_LE(refused, 2u) << "the first may not have been begun yet";
 }

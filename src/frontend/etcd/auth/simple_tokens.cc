@@ -38,7 +38,7 @@ std::optional<Parts> Parse(std::string_view token) {
 coord::Credential SimpleTokens::Show(std::string_view token) {
   const std::optional<Parts> parts = Parse(token);
   if (!parts) return coord::BadToken();
-  return coord::ShownToken{parts->index, Digest(parts->secret)};
+  return coord::TokenCredential{parts->index, Digest(parts->secret)};
 }
 
 void SimpleTokens::Assign(const coord::RequestContext& context, const std::string& user, std::uint64_t auth_revision,

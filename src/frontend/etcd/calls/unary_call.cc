@@ -44,7 +44,7 @@ void Reply::Fail(const Status& status) const {
 coord::RequestContext Reply::context() const {
   coord::RequestContext context;
   context.deadline_ns = state_->call->deadline_ns();
-  if (state_->who != nullptr) context.who = state_->who->Show();
+  if (state_->who != nullptr) context.who = state_->who->GetCredential();
   return context;
 }
 

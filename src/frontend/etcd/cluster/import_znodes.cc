@@ -48,7 +48,7 @@ void ImportZnodes(Services& services, std::string_view message, const Reply& rep
     step.sessions.push_back({SessionId(session.id()), session.timeout_ms(), session.password()});
   }
   step.ends_at = wire.ends_at();
-  const bool digests = coord::AsksForDigest(step);
+  const bool digests = coord::IsDigestRequest(step);
   ProposeThen(services.wiring.backend, std::move(step), reply, [reply, digests](const coord::CommandOutcome& outcome) {
     v1::ImportZnodesResponse response;
     if (digests) response.set_digest(std::get<coord::ZnodesChanged>(outcome.body).count);

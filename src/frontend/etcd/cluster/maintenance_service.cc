@@ -26,25 +26,25 @@ void MaintenanceService::Status(std::string_view message, const Reply& reply) {
   ReadThen<coord::StatusInfo>(wiring_.backend, coord::StatusQuery(), reply,
                               [this, reply](coord::StatusInfo status, Revision revision) {
                                 const coord::ClusterView view = wiring_.backend.cluster();
-                                etcdserverpb::StatusResponse answer;
-                                FillHeader(wiring_.backend, revision, answer.mutable_header());
-                                answer.set_version(wiring_.options.server_version);
-                                answer.set_dbsize(static_cast<std::int64_t>(status.size_bytes));
+                                etcdserverpb::StatusResponse response;
+                                FillHeader(wiring_.backend, revision, response.mutable_header());
+                                response.set_version(wiring_.options.server_version);
+                                response.set_dbsize(static_cast<std::int64_t>(status.size_bytes));
                                 // Old revisions are in use until they are compacted, and nothing waits to be given back
                                 // by defragmenting.
-                                answer.set_dbsizeinuse(static_cast<std::int64_t>(status.size_bytes));
-                                answer.set_dbsizequota(status.quota_bytes.value_or(wiring_.options.quota_bytes));
-                                answer.set_leader(view.leader.value);
-                                answer.set_raftterm(view.term);
-                                answer.set_raftindex(view.commit.value);
-                                answer.set_raftappliedindex(view.applied.value);
-                                answer.set_islearner(view.self_is_learner);
-                                answer.set_storageversion(wiring_.options.storage_version);
-                                answer.mutable_downgradeinfo();
-                                if (!view.leader) answer.add_errors(NoLeader().message());
-                                for (const coord::Alarm& alarm : status.alarms) answer.add_errors(AlarmText(alarm));
-                                for (std::string& problem : status.problems) answer.add_errors(std::move(problem));
-                                reply.Send(answer);
+                                response.set_dbsizeinuse(static_cast<std::int64_t>(status.size_bytes));
+                                response.set_dbsizequota(status.quota_bytes.value_or(wiring_.options.quota_bytes));
+                                response.set_leader(view.leader.value);
+                                response.set_raftterm(view.term);
+                                response.set_raftindex(view.commit.value);
+                                response.set_raftappliedindex(view.applied.value);
+                                response.set_islearner(view.self_is_learner);
+                                response.set_storageversion(wiring_.options.storage_version);
+                                response.mutable_downgradeinfo();
+                                if (!view.leader) response.add_errors(NoLeader().message());
+                                for (const coord::Alarm& alarm : status.alarms) response.add_errors(AlarmText(alarm));
+                                for (std::string& problem : status.problems) response.add_errors(std::move(problem));
+                                reply.Send(response);
                               });
 }
 
@@ -52,7 +52,7 @@ void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
   etcdserverpb::AlarmRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
   const auto type = static_cast<coord::AlarmType>(wire.alarm());
-  const auto answer = [this, reply](Revision revision, const std::vector<coord::Alarm>& alarms) {
+  const auto respond = [this, reply](Revision revision, const std::vector<coord::Alarm>& alarms) {
     etcdserverpb::AlarmResponse out;
     FillHeader(wiring_.backend, revision, out.mutable_header());
     for (const coord::Alarm& alarm : alarms) {
@@ -64,13 +64,13 @@ void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
   };
   const bool lists = wire.action() == etcdserverpb::AlarmRequest::GET;
   // The barrier is there because etcd's clients take this call as a sign that the cluster decides.
-  const auto list = [this, reply, answer, type, lists] {
+  const auto list = [this, reply, respond, type, lists] {
     ReadThen<coord::StatusInfo>(wiring_.backend, coord::StatusQuery(), reply,
-                                [answer, type, lists](coord::StatusInfo status, Revision revision) {
+                                [respond, type, lists](coord::StatusInfo status, Revision revision) {
                                   std::erase_if(status.alarms, [type, lists](const coord::Alarm& alarm) {
                                     return !lists || (type != coord::AlarmType::kNone && alarm.type != type);
                                   });
-                                  answer(revision, status.alarms);
+                                  respond(revision, status.alarms);
                                 });
   };
   if (lists) return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);  // it is everybody's
@@ -82,8 +82,8 @@ void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
     if (type == coord::AlarmType::kNone) {
       return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);
     }
-    ProposeThen(wiring_.backend, change, reply, [answer](const coord::CommandOutcome& outcome) {
-      answer(outcome.revision, std::get<coord::AlarmResponse>(outcome.body).alarms);
+    ProposeThen(wiring_.backend, change, reply, [respond](const coord::CommandOutcome& outcome) {
+      respond(outcome.revision, std::get<coord::AlarmResponse>(outcome.body).alarms);
     });
   });
 }
@@ -108,10 +108,10 @@ void MaintenanceService::Hash(std::string_view message, const Reply& reply) {
   if (!ParseRequest(message, &wire, reply)) return;
   ReadThen<coord::HashKv>(wiring_.backend, coord::HashQuery(), reply,
                           [this, reply](const coord::HashKv& hash, Revision revision) {
-                            etcdserverpb::HashResponse answer;
-                            FillHeader(wiring_.backend, revision, answer.mutable_header());
-                            answer.set_hash(hash.hash);
-                            reply.Send(answer);
+                            etcdserverpb::HashResponse response;
+                            FillHeader(wiring_.backend, revision, response.mutable_header());
+                            response.set_hash(hash.hash);
+                            reply.Send(response);
                           });
 }
 
@@ -121,12 +121,12 @@ void MaintenanceService::HashKv(std::string_view message, const Reply& reply) {
   ReadThen<coord::HashKv>(
       wiring_.backend, coord::HashQuery{wire.revision()}, reply,
       [this, reply](const coord::HashKv& hash, Revision revision) {
-        etcdserverpb::HashKVResponse answer;
-        FillHeader(wiring_.backend, revision, answer.mutable_header());
-        answer.set_hash(hash.hash);
-        answer.set_compact_revision(hash.compact_revision > 0 ? hash.compact_revision : -1);  // -1: never compacted
-        answer.set_hash_revision(hash.hash_revision);
-        reply.Send(answer);
+        etcdserverpb::HashKVResponse response;
+        FillHeader(wiring_.backend, revision, response.mutable_header());
+        response.set_hash(hash.hash);
+        response.set_compact_revision(hash.compact_revision > 0 ? hash.compact_revision : -1);  // -1: never compacted
+        response.set_hash_revision(hash.hash_revision);
+        reply.Send(response);
       });
 }
 

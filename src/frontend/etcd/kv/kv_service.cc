@@ -21,10 +21,10 @@ void ToWire(const coord::CompactResponse&, etcdserverpb::CompactionResponse*) {}
 
 void SendTxn(const coord::Backend& backend, const coord::TxnResponse& response, Revision revision, const Reply& reply) {
   Arena arena;
-  auto* answer = Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
-  etcd::ToWire(response, revision, answer);
-  FillHeader(backend, revision, answer->mutable_header());
-  reply.Send(*answer);
+  auto* wire = Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
+  etcd::ToWire(response, revision, wire);
+  FillHeader(backend, revision, wire->mutable_header());
+  reply.Send(*wire);
 }
 
 coord::SizeQuery SizeOf(coord::RangeQuery&& query) {
@@ -73,20 +73,20 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
   if (edge::FastPath* shortcuts = wiring_.options.shortcuts) {
     coord::Command command{.envelope = {}, .body = std::move(body)};
     if (!reply.ShowFences(&command.envelope)) return;
-    return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto told) {
+    return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto result) {
       if (!reply.live()) return;
-      if (auto* large = std::get_if<edge::NotSmall<coord::CommandBody>>(&told)) {
+      if (auto* large = std::get_if<edge::NotSmall<coord::CommandBody>>(&result)) {
         return ProposeWithCapacity(wiring_.backend, std::move(large->request), large->bytes, reply, answer);
       }
-      const auto& outcome = std::get<Result<coord::CommandOutcome>>(told);
+      const auto& outcome = std::get<Result<coord::CommandOutcome>>(result);
       if (!outcome.ok()) return reply.Fail(outcome.status());
       outcome->status.ok() ? answer(*outcome) : reply.Fail(outcome->status);
     });
   }
-  auto kept = std::make_shared<coord::CommandBody>(std::move(body));
-  ReadThen<std::uint64_t>(wiring_.backend, coord::SizeQuery{kept}, reply,
-                          [this, reply, kept, answer = std::move(answer)](std::uint64_t bytes, Revision) {
-                            ProposeWithCapacity(wiring_.backend, std::move(*kept), bytes, reply, answer);
+  auto shared_body = std::make_shared<coord::CommandBody>(std::move(body));
+  ReadThen<std::uint64_t>(wiring_.backend, coord::SizeQuery{shared_body}, reply,
+                          [this, reply, shared_body, answer = std::move(answer)](std::uint64_t bytes, Revision) {
+                            ProposeWithCapacity(wiring_.backend, std::move(*shared_body), bytes, reply, answer);
                           });
 }
 
@@ -95,8 +95,8 @@ template <class Query, class Answer>
 void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize size, const Reply& reply, Answer answer) {
   // Callbacks carry a pointer to it: moving a request from one into the next costs more than reading a key.
   struct Reading {
-    Reading(Query&& asked, Reply to, Answer&& then)
-        : query(std::move(asked)), reply(std::move(to)), answer(std::move(then)) {}
+    Reading(Query&& read_query, Reply to, Answer&& then)
+        : query(std::move(read_query)), reply(std::move(to)), answer(std::move(then)) {}
     void Done(const Result<coord::Answer>& read) const {
       if (reply.live()) read.ok() ? answer(reply, *read) : reply.Fail(read.status());
     }
@@ -107,9 +107,9 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
   auto reading = std::make_shared<Reading>(std::move(query), reply, std::move(answer));
   if (edge::FastPath* shortcuts = wiring_.options.shortcuts) {
     return shortcuts->ReadIfSmall(
-        reply.context(), serializable, std::move(reading->query), [this, reading](auto&& told) {
-          auto* large = std::get_if<edge::NotSmall<coord::Query>>(&told);
-          if (large == nullptr) return reading->Done(std::get<Result<coord::Answer>>(told));
+        reply.context(), serializable, std::move(reading->query), [this, reading](auto&& result) {
+          auto* large = std::get_if<edge::NotSmall<coord::Query>>(&result);
+          if (large == nullptr) return reading->Done(std::get<Result<coord::Answer>>(result));
           WithCapacityFor(large->bytes, reading->reply, [this, reading, again = std::move(large->request)] {
             wiring_.backend.Read(reading->reply.context(), again, [reading](const auto& read) { reading->Done(read); });
           });
@@ -138,16 +138,16 @@ void KvService::Range(std::string_view message, const Reply& reply) {
 void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, const Reply& reply) {
   const AnswerSize size = !request.end.empty() && !request.count_only ? AnswerSize::kLarge : AnswerSize::kSmall;
   coord::RangeQuery query{std::move(request), {}, /*whole_or_nothing=*/true, serializable};
-  std::shared_ptr<const coord::RangeRequest> kept;  // in case it is a long one
+  std::shared_ptr<const coord::RangeRequest> saved_request;  // in case it is a long one
   if (!query.range.end.empty()) {
     query.part = RangeReader::Takes(query.range) ? RangeReader::kPart : LongRanges::kShortWhole;
-    kept = std::make_shared<const coord::RangeRequest>(query.range);
+    saved_request = std::make_shared<const coord::RangeRequest>(query.range);
   }
-  auto send = [this, kept, size, serializable](const Reply& to, const coord::Answer& read) {
+  auto send = [this, saved_request, size, serializable](const Reply& to, const coord::Answer& read) {
     const auto& answer = std::get<coord::RangeAnswer>(read.body);
     if (!answer.rest.empty()) {
-      return to.WhenRoom(size, [this, to, kept, serializable] {
-        RangeReader::Takes(*kept) ? long_ranges_.Answer(to, *kept) : long_ranges_.AnswerWhole(to, *kept, serializable);
+      return to.WhenRoom(size, [this, to, saved_request, serializable] {
+        RangeReader::Takes(*saved_request) ? long_ranges_.Answer(to, *saved_request) : long_ranges_.AnswerWhole(to, *saved_request, serializable);
       });
     }
     etcdserverpb::ResponseHeader header;

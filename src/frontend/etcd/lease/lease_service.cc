@@ -67,7 +67,7 @@ class KeepAliveStream final : public net::CallHandler, public LeaderDependent {
     ++in_flight_;
     // `call` outlives the stream, which may be gone by the time of the answer.
     coord::RequestContext context;
-    context.who = who_->Show();
+    context.who = who_->GetCredential();
     wiring_.backend.Propose(
         context, coord::Command{.envelope = {}, .body = coord::LeaseRenewRequest{.id = id}},
         [this, call = call_, response = std::move(response)](const Result<coord::CommandOutcome>& outcome) mutable {

@@ -61,13 +61,13 @@ void AcquireCall::OnNews(const coord::TicketState& state, Revision revision) {
   ticket_ = state.ticket;
   const bool granted = ticket_->token != 0;
   // News that was long on its way may be of a grant whose TTL is nearly over: the next renewal tells.
-  if (!granted || beats_ < renewed_at_beat_ + kBeatsUntilDoubt) Tell(revision);
+  if (!granted || beats_ < renewed_at_beat_ + kBeatsUntilDoubt) SendState(revision);
   if (!open()) return;
   EndWithoutLeader(!grant_sent_ || beat_ns_ == 0);
   Await(OwnContext(), NameOfTicket(state.ticket), /*or_grant=*/!granted);
 }
 
-void AcquireCall::Tell(Revision revision, bool in_doubt) {
+void AcquireCall::SendState(Revision revision, bool in_doubt) {
   grant_sent_ = ticket_->token != 0;
   if (!streams_while_held_ && !grant_sent_) return;
   v1::TicketResponse wire;
@@ -95,7 +95,7 @@ void AcquireCall::Beat() {
     return Finish(
         coord::errors::TicketEnded(name.lock, unread ? "its stream is not read" : "it could not be renewed in time"));
   }
-  if (grant_sent_ && silent == kBeatsUntilDoubt) Tell(wiring().backend.cluster().revision, /*in_doubt=*/true);
+  if (grant_sent_ && silent == kBeatsUntilDoubt) SendState(wiring().backend.cluster().revision, /*in_doubt=*/true);
   wiring().backend.Propose(
       OwnContext(), {{}, coord::RenewLock{name}},
       Bind([this, beat = beats_](const Result<coord::CommandOutcome>& outcome) { OnRenewed(beat, outcome); }));
@@ -108,7 +108,7 @@ void AcquireCall::OnRenewed(std::uint64_t beat, const Result<coord::CommandOutco
   if (ticket_->token == 0 || renewed.token == 0 || beats_ >= beat + kBeatsUntilDoubt) return;
   ticket_ = renewed;
   EndWithoutLeader(false);
-  Tell(outcome->revision);
+  SendState(outcome->revision);
 }
 
 void AcquireCall::OnOver() {

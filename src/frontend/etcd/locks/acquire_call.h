@@ -30,7 +30,7 @@ class AcquireCall final : public TicketCall {
   void OnAcquired(const Result<coord::CommandOutcome>& outcome);
   void OnNews(const coord::TicketState& state, Revision revision) override;
   void OnOver() override;
-  void Tell(Revision revision, bool in_doubt = false);
+  void SendState(Revision revision, bool in_doubt = false);
   void ArmBeat();
   void Beat();
   void OnRenewed(std::uint64_t beat, const Result<coord::CommandOutcome>& outcome);

@@ -11,7 +11,7 @@ namespace {
 class LocksServiceTest : public FrontendTest {
  protected:
   // Its client leaves when it is destroyed.
-  struct Asked {
+  struct ClientCall {
     v1::Ticket last() const {
       v1::TicketResponse response;
       EXPECT_TRUE(!call.sent.empty() && response.ParseFromString(call.sent.back()));
@@ -29,12 +29,12 @@ class LocksServiceTest : public FrontendTest {
     grant.set_ttl(600);
     EXPECT_TRUE(Call<etcdserverpb::LeaseGrantResponse>("Lease/LeaseGrant", grant).ok());
   }
-  std::unique_ptr<Asked> Ask(const std::string& method, const google::protobuf::MessageLite& request) {
-    auto asked = std::make_unique<Asked>();
-    asked->handler = frontend_.Open("/quorate.v1.Locks/" + method, asked->call);
-    asked->handler->OnMessage(request.SerializeAsString());
+  std::unique_ptr<ClientCall> StartCall(const std::string& method, const google::protobuf::MessageLite& request) {
+    auto client = std::make_unique<ClientCall>();
+    client->handler = frontend_.Open("/quorate.v1.Locks/" + method, client->call);
+    client->handler->OnMessage(request.SerializeAsString());
     executor_.RunReady();
-    return asked;
+    return client;
   }
   static v1::AcquireRequest WithTtl() {
     v1::AcquireRequest request;
@@ -63,8 +63,8 @@ class LocksServiceTest : public FrontendTest {
 };
 
 TEST_F(LocksServiceTest, AStreamHoldsWhileItLivesAndAWaiterOutlivesItsTtl) {
-  auto holder = Ask("Hold", WithTtl());
-  const auto plain = Ask("Acquire", WithTtl()), stream = Ask("Hold", WithTtl());
+  auto holder = StartCall("Hold", WithTtl());
+  const auto plain = StartCall("Acquire", WithTtl()), stream = StartCall("Hold", WithTtl());
   Pass(20);
   EXPECT_TRUE(plain->call.sent.empty());
   EXPECT_EQ(stream->last().state(), v1::Ticket::WAITING);
@@ -78,7 +78,7 @@ TEST_F(LocksServiceTest, AStreamHoldsWhileItLivesAndAWaiterOutlivesItsTtl) {
 }
 
 TEST_F(LocksServiceTest, AHolderHearsInDoubtAndThenLostBeforeItsTtlIsOver) {
-  const auto holder = Ask("Hold", WithTtl());
+  const auto holder = StartCall("Hold", WithTtl());
   backend_.HoldAnswers();
   Pass(2);
   EXPECT_EQ(holder->last().state(), v1::Ticket::IN_DOUBT);
@@ -97,23 +97,23 @@ TEST_F(LocksServiceTest, AHolderHearsInDoubtAndThenLostBeforeItsTtlIsOver) {
 }
 
 TEST_F(LocksServiceTest, WhoLeavesIsWithdrawnUnlessItCanAskAgain) {
-  const auto holder = Ask("Hold", WithLease(1));
-  Ask("Acquire", WithTtl());
-  Ask("Acquire", WithLease(0));
-  Ask("Hold", WithLease(2));
+  const auto holder = StartCall("Hold", WithLease(1));
+  StartCall("Acquire", WithTtl());
+  StartCall("Acquire", WithLease(0));
+  StartCall("Hold", WithLease(2));
   EXPECT_EQ(Tickets(), 1u);
   backend_.HoldAnswers();
-  Ask("Acquire", WithLease(0));  // before it has heard of its ticket
+  StartCall("Acquire", WithLease(0));  // before it has heard of its ticket
   backend_.ReleaseAnswers();
   EXPECT_EQ(Tickets(), 1u);
-  Ask("Acquire", WithLease(3));
-  Ask("Acquire", WithLease(3));
+  StartCall("Acquire", WithLease(3));
+  StartCall("Acquire", WithLease(3));
   EXPECT_EQ(Tickets(), 2u);
 }
 
 TEST_F(LocksServiceTest, AMemberWithoutLeaderSendsWaitersAwayAndClearsUpLater) {
-  Ask("Acquire", WithLease(1));
-  const auto waiter = Ask("Acquire", WithLease(0));
+  StartCall("Acquire", WithLease(1));
+  const auto waiter = StartCall("Acquire", WithLease(0));
   backend_.view()->leader = {};
   backend_.refuse_with = Status::Unavailable("cut off");
   Pass(5);
@@ -124,17 +124,17 @@ TEST_F(LocksServiceTest, AMemberWithoutLeaderSendsWaitersAwayAndClearsUpLater) {
 }
 
 TEST_F(LocksServiceTest, ABreakIsToldToTheHolderAndToWhoAwaitsItsEnd) {
-  const auto holder = Ask("Hold", WithTtl());
+  const auto holder = StartCall("Hold", WithTtl());
   v1::TicketRequest ticket;
   ticket.set_name(WithTtl().name());
   ticket.set_ticket(holder->last().ticket());
-  const auto observer = Ask("AwaitEnd", ticket);
-  Ask("AwaitEnd", ticket);
+  const auto observer = StartCall("AwaitEnd", ticket);
+  StartCall("AwaitEnd", ticket);
   EXPECT_FALSE(observer->call.finished.has_value());
-  v1::BreakRequest take;
-  take.set_name(ticket.name());
-  take.set_why("it hangs");
-  Ask("Break", take);
+  v1::BreakRequest break_request;
+  break_request.set_name(ticket.name());
+  break_request.set_why("it hangs");
+  StartCall("Break", break_request);
   EXPECT_THAT(holder->call.finished.value().message(), testing::HasSubstr("it hangs"));
   EXPECT_THAT(observer->call.sent.at(0), testing::HasSubstr("it hangs"));
 }
@@ -153,13 +153,13 @@ TEST_F(LocksServiceTest, WhatIsNoRequestDoesNotReachTheLog) {
   bad[9].set_places(2);
   const int before = backend_.proposals;
   for (const v1::AcquireRequest& request : bad) {
-    EXPECT_THAT(Ask("Acquire", request)->call.finished.value().message(), testing::StartsWith("quorate: "));
+    EXPECT_THAT(StartCall("Acquire", request)->call.finished.value().message(), testing::StartsWith("quorate: "));
   }
   EXPECT_EQ(backend_.proposals, before);
 }
 
 TEST_F(LocksServiceTest, AFenceIsReadOrRefused) {
-  const std::string token = std::to_string(Ask("Acquire", WithTtl())->last().token());
+  const std::string token = std::to_string(StartCall("Acquire", WithTtl())->last().token());
   const auto put = [this](const std::string& fence) {
     etcdserverpb::PutRequest request;
     request.set_key("k");

@@ -29,7 +29,7 @@ std::unique_ptr<net::CallHandler> TicketCall::HandlerOf(std::shared_ptr<TicketCa
 coord::RequestContext TicketCall::ClientContext() const {
   // Without the call's deadline, which is for the wait: whether the command was executed is wanted sooner, and later.
   coord::RequestContext context;
-  if (who_ != nullptr) context.who = who_->Show();
+  if (who_ != nullptr) context.who = who_->GetCredential();
   return context;
 }
 

@@ -16,10 +16,10 @@ namespace {
 
 }  // namespace
 
-void AskNode(std::string_view method, Services& services, std::string_view message, const Reply& reply) {
+void ForwardToNode(std::string_view method, Services& services, std::string_view message, const Reply& reply) {
   if (message.size() > services.wiring.options.max_request_bytes) return reply.Fail(RequestTooLarge());
   ReadThen<std::string>(services.wiring.backend, coord::NodeCall{std::string(method), std::string(message)}, reply,
-                        [reply](std::string answer, Revision) { reply.SendEncoded(std::move(answer)); });
+                        [reply](std::string response, Revision) { reply.SendEncoded(std::move(response)); });
 }
 
 }  // namespace quorate::frontend::etcd

@@ -10,6 +10,6 @@
 
 namespace quorate::frontend::etcd {
 
-void AskNode(std::string_view method, Services& services, std::string_view message, const Reply& reply);
+void ForwardToNode(std::string_view method, Services& services, std::string_view message, const Reply& reply);
 
 }  // namespace quorate::frontend::etcd

@@ -15,17 +15,17 @@ namespace {
 constexpr char kCapacityRequestTag = 0;  // no message of protobuf begins so
 
 // `asked` lacks its last field.
-void AskNode(coord::Backend& node, const char* method, std::string asked, std::uint64_t reserved, const Reply& reply) {
+void SendToNode(coord::Backend& node, const char* method, std::string request, std::uint64_t reserved, const Reply& reply) {
   const auto size = reserved > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
-  reply.WhenRoom(size, [&node, method, asked = std::move(asked), reserved, reply]() mutable {
+  reply.WhenRoom(size, [&node, method, request = std::move(request), reserved, reply]() mutable {
     reply.Reserve(reserved);
-    Writer out(asked.size() + sizeof reserved);
-    out.PutRaw(asked);
+    Writer out(request.size() + sizeof reserved);
+    out.PutRaw(request);
     out.Put64(reserved);
     ReadThen<std::string>(node, coord::NodeCall{method, std::move(out).Take()}, reply,
-                          [&node, method, asked = std::move(asked), reply](std::string answer, Revision) {
-                            if (!answer.starts_with(kCapacityRequestTag)) return reply.SendEncoded(std::move(answer));
-                            AskNode(node, method, asked, Reader(std::string_view(answer).substr(1)).Get64(), reply);
+                          [&node, method, request = std::move(request), reply](std::string response, Revision) {
+                            if (!response.starts_with(kCapacityRequestTag)) return reply.SendEncoded(std::move(response));
+                            SendToNode(node, method, request, Reader(std::string_view(response).substr(1)).Get64(), reply);
                           });
   });
 }
@@ -33,9 +33,9 @@ void AskNode(coord::Backend& node, const char* method, std::string asked, std::u
 void ForwardCrossSpaceCall(const char* method, const Wiring& wiring, std::string_view message, const Reply& reply) {
   const Options& options = wiring.options;
   if (message.size() > options.max_request_bytes) return reply.Fail(RequestTooLarge());
-  coord::Envelope shown;
-  if (!reply.ShowFences(&shown)) return;
-  if (!shown.fences.empty() || shown.force) {
+  coord::Envelope envelope;
+  if (!reply.ShowFences(&envelope)) return;
+  if (!envelope.fences.empty() || envelope.force) {
     return reply.Fail(
         Status::InvalidArgument("quorate: a lock is of one space: give its token as `fence` of that part"));
   }
@@ -44,7 +44,7 @@ void ForwardCrossSpaceCall(const char* method, const Wiring& wiring, std::string
   out.PutBool(options.bound);
   out.PutBytes(options.auth.certificate_names ? reply.certificate_name() : "");
   out.PutBytes(message);
-  AskNode(options.node == nullptr ? wiring.backend : *options.node, method, std::move(out).Take(), 0, reply);
+  SendToNode(options.node == nullptr ? wiring.backend : *options.node, method, std::move(out).Take(), 0, reply);
 }
 
 void RunCrossSpace(Services& services, std::string_view message, const Reply& reply) {
@@ -75,8 +75,8 @@ void PrepareSpaces(Services& services, std::string_view message, const Reply& re
   const std::string ledger(txn::kLedgerPrefix);
   coord::TxnRequest may_decide;
   may_decide.success.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
-  auto prepare = [&services, kept = std::string(message), reply](const coord::PartReply&, Revision) {
-    ForwardCrossSpaceCall("Transactions/Prepare", services.wiring, kept, reply);
+  auto prepare = [&services, request = std::string(message), reply](const coord::PartReply&, Revision) {
+    ForwardCrossSpaceCall("Transactions/Prepare", services.wiring, request, reply);
   };
   coord::Backend& backend = services.wiring.backend;
   WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
@@ -90,8 +90,8 @@ void FinishSpaces(Services& services, std::string_view message, const Reply& rep
 }
 
 void ListIntentLocks(Services& services, std::string_view message, const Reply& reply) {
-  reply.WhenRoom(net::AnswerSize::kLarge, [&services, kept = std::string(message), reply] {
-    ForwardCrossSpaceCall("Transactions/ListHeld", services.wiring, kept, reply);
+  reply.WhenRoom(net::AnswerSize::kLarge, [&services, request = std::string(message), reply] {
+    ForwardCrossSpaceCall("Transactions/ListHeld", services.wiring, request, reply);
   });
 }
 

@@ -50,31 +50,31 @@ class LedgerRequest : public net::CallHandler {
   virtual bool ShowsIdentity() const { return false; }  // then it is read anew: another reactor may have changed it
 
   // Asks the store, as long as `call` has something to ask.
-  void Ask(std::shared_ptr<txn::LedgerCall> call, std::function<void()> then,
+  void RunLedgerCall(std::shared_ptr<txn::LedgerCall> call, std::function<void()> then,
            const quorate::v1::DecideRequest* program = nullptr) {
-    const txn::StoreTransaction asked = call->next();
-    Txn(dtx::ToTxn(asked, program),
-        [this, asked, call, then = std::move(then), program](const etcdserverpb::TxnResponse& answer) {
-          header_ = answer.header();
-          answer_ = answer;
-          if (call->On(dtx::FromTxn(asked, answer))) return Ask(call, then, program);
+    const txn::StoreTransaction store_txn = call->next();
+    Txn(dtx::ToTxn(store_txn, program),
+        [this, store_txn, call, then = std::move(then), program](const etcdserverpb::TxnResponse& response) {
+          header_ = response.header();
+          last_txn_response_ = response;
+          if (call->On(dtx::FromTxn(store_txn, response))) return RunLedgerCall(call, then, program);
           then();
         });
   }
   void Txn(const etcdserverpb::TxnRequest& request, std::function<void(const etcdserverpb::TxnResponse&)> then) {
     Step<etcdserverpb::TxnResponse>("/etcdserverpb.KV/Txn", request, std::move(then));
   }
-  template <class Answer>
+  template <class Response>
   void Step(std::string_view path, const google::protobuf::MessageLite& request,
-            std::function<void(const Answer&)> then) {
-    auto answer = std::make_shared<Answer>();
+            std::function<void(const Response&)> then) {
+    auto response = std::make_shared<Response>();
     step_ = std::make_unique<LocalCall>(
         service_.executor(), service_.open(), caller_, path,
-        LocalCall::Events{.on_message = [answer](const std::string& message) { answer->ParseFromString(message); },
+        LocalCall::Events{.on_message = [response](const std::string& message) { response->ParseFromString(message); },
                           .on_end =
-                              [this, answer, then = std::move(then)](const Status& status) {
+                              [this, response, then = std::move(then)](const Status& status) {
                                 if (!status.ok()) return reply_.Fail(status);
-                                then(*answer);
+                                then(*response);
                               }});
     step_->Ask(request);
   }
@@ -91,7 +91,7 @@ class LedgerRequest : public net::CallHandler {
   Reply reply_;
   Request request_;
   etcdserverpb::ResponseHeader header_;  // of the last answer
-  etcdserverpb::TxnResponse answer_;
+  etcdserverpb::TxnResponse last_txn_response_;
 
  private:
   void Identify() {
@@ -100,7 +100,7 @@ class LedgerRequest : public net::CallHandler {
       return Run();
     }
     auto identify = std::make_shared<txn::Identify>(service_.random().Next());
-    Ask(identify, [this, identify] {
+    RunLedgerCall(identify, [this, identify] {
       identity_ = identify->identity();
       service_.identity() = identity_;
       Run();
@@ -151,12 +151,12 @@ class BeginCall final : public LedgerRequest<quorate::v1::BeginRequest> {
     const std::uint64_t limit = request_.limit_ms() == 0 ? kTransactionLimitMs : std::uint64_t(request_.limit_ms());
     auto begin = std::make_shared<txn::Begin>(
         identity(), txn::BeginArguments{request_.id(), databases_, now, now + limit, request_.retry()});
-    Ask(begin, [this, begin] {
+    RunLedgerCall(begin, [this, begin] {
       if (begin->stale()) return Again();
       if (!begin->result().ok()) return reply_.Fail(begin->result().status());
-      quorate::v1::Transaction answer = dtx::ToTransaction(*begin->result(), identity().service);
-      *answer.mutable_header() = header_;
-      reply_.Send(answer);
+      quorate::v1::Transaction response = dtx::ToTransaction(*begin->result(), identity().service);
+      *response.mutable_header() = header_;
+      reply_.Send(response);
     });
   }
   std::vector<std::string> databases_;
@@ -169,30 +169,30 @@ class DecidingCall : public LedgerRequest<Request> {
   using LedgerRequest<Request>::LedgerRequest;
 
  protected:
-  void Settle(txn::DecideArguments arguments, const quorate::v1::DecideRequest* program) {
+  void RunDecision(txn::DecideArguments arguments, const quorate::v1::DecideRequest* program) {
     arguments.now_ms = this->service_.now_ms();
     auto decide = std::make_shared<txn::Decide>(this->identity(), std::move(arguments));
-    this->Ask(
+    this->RunLedgerCall(
         decide,
         [this, decide, program] {
           if (decide->stale()) return this->Again();
           if (!decide->result().ok()) return this->reply_.Fail(decide->result().status());
-          quorate::v1::DecideResponse answer;
-          *answer.mutable_header() = this->header_;
-          answer.set_outcome(static_cast<quorate::v1::Outcome>(*decide->result()));
-          answer.set_repeated(decide->repeated());
-          answer.set_compares_failed(decide->compares_failed());
-          if (program != nullptr && this->answer_.succeeded()) AddResponses(*program, &answer);
-          this->reply_.Send(answer);
+          quorate::v1::DecideResponse response;
+          *response.mutable_header() = this->header_;
+          response.set_outcome(static_cast<quorate::v1::Outcome>(*decide->result()));
+          response.set_repeated(decide->repeated());
+          response.set_compares_failed(decide->compares_failed());
+          if (program != nullptr && this->last_txn_response_.succeeded()) AddResponses(*program, &response);
+          this->reply_.Send(response);
         },
         program);
   }
 
  private:
   // The program's operations come last.
-  void AddResponses(const quorate::v1::DecideRequest& program, quorate::v1::DecideResponse* answer) {
-    const auto& all = this->answer_.responses();
-    for (int i = all.size() - program.success_size(); i < all.size(); ++i) *answer->add_responses() = all[i];
+  void AddResponses(const quorate::v1::DecideRequest& program, quorate::v1::DecideResponse* response) {
+    const auto& all = this->last_txn_response_.responses();
+    for (int i = all.size() - program.success_size(); i < all.size(); ++i) *response->add_responses() = all[i];
   }
 };
 
@@ -206,7 +206,7 @@ class DecideCall final : public DecidingCall<quorate::v1::DecideRequest> {
     return good.ok() ? dtx::CheckProgram(request_) : good;
   }
   void Run() override {
-    Settle({.id = request_.id(),
+    RunDecision({.id = request_.id(),
             .attempt = AttemptOf(request_.attempt()),
             .wanted = txn::Outcome::kCommit,
             .with_program = true,
@@ -222,7 +222,7 @@ class AbortCall final : public DecidingCall<quorate::v1::AbortRequest> {
  private:
   Status Check() override { return CheckId(request_.id()); }
   void Run() override {
-    Settle({.id = request_.id(),
+    RunDecision({.id = request_.id(),
             .attempt = AttemptOf(request_.attempt()),
             .wanted = txn::Outcome::kAbort,
             .why = request_.why().empty() ? "its program said so" : request_.why().substr(0, 1'000)},
@@ -245,18 +245,18 @@ class ResolveCall final : public DecidingCall<quorate::v1::ResolveRequest> {
   }
   void Run() override {
     if (!request_.accept_restored()) {
-      return Settle({.id = request_.id(),
+      return RunDecision({.id = request_.id(),
                      .attempt = AttemptOf(request_.attempt()),
                      .wanted = request_.outcome() == quorate::v1::COMMIT ? txn::Outcome::kCommit : txn::Outcome::kAbort,
                      .why = request_.who().substr(0, 200) + ": " + request_.why().substr(0, 1'000),
                      .by_person = true},
                     nullptr);
     }
-    Txn(dtx::ToTxn(txn::AcceptRestored(identity()), nullptr), [this](const etcdserverpb::TxnResponse& answer) {
-      if (!answer.succeeded()) return Again();
+    Txn(dtx::ToTxn(txn::AcceptRestored(identity()), nullptr), [this](const etcdserverpb::TxnResponse& response) {
+      if (!response.succeeded()) return Again();
       service_.identity().reset();
       quorate::v1::DecideResponse done;
-      *done.mutable_header() = answer.header();
+      *done.mutable_header() = response.header();
       reply_.Send(done);
     });
   }
@@ -270,17 +270,17 @@ class ReadingCall : public LedgerRequest<Request> {
 
  protected:
   void Read(const txn::KeyRange& range, std::int64_t limit,
-            std::function<void(const txn::StoreAnswer&, bool more)> then) {
+            std::function<void(const txn::StoreResponse&, bool more)> then) {
     etcdserverpb::RangeRequest request;
     request.set_key(range.first);
     request.set_range_end(range.end);
     request.set_limit(limit);
     this->template Step<etcdserverpb::RangeResponse>(
-        "/etcdserverpb.KV/Range", request, [this, then = std::move(then)](const etcdserverpb::RangeResponse& answer) {
-          this->header_ = answer.header();
-          txn::StoreAnswer found;
-          dtx::AddRange(answer, &found);
-          then(found, answer.more());
+        "/etcdserverpb.KV/Range", request, [this, then = std::move(then)](const etcdserverpb::RangeResponse& response) {
+          this->header_ = response.header();
+          txn::StoreResponse found;
+          dtx::AddRange(response, &found);
+          then(found, response.more());
         });
   }
 };
@@ -292,17 +292,17 @@ class GetCall final : public ReadingCall<quorate::v1::GetRequest> {
  private:
   Status Check() override { return CheckId(request_.id()); }
   void Run() override {
-    Read(txn::EntriesOf(request_.id()), 0, [this](const txn::StoreAnswer& found, bool) {
+    Read(txn::EntriesOf(request_.id()), 0, [this](const txn::StoreResponse& found, bool) {
       const std::vector<txn::Entry> attempts = txn::ParseEntries(found.found);
-      quorate::v1::Transaction answer;
+      quorate::v1::Transaction response;
       if (attempts.empty()) {
-        answer.set_id(request_.id());
-        answer.set_outcome(quorate::v1::EXPIRED);
+        response.set_id(request_.id());
+        response.set_outcome(quorate::v1::EXPIRED);
       } else {
-        answer = dtx::ToTransaction(attempts.back(), identity().service);
+        response = dtx::ToTransaction(attempts.back(), identity().service);
       }
-      *answer.mutable_header() = header_;
-      reply_.Send(answer);
+      *response.mutable_header() = header_;
+      reply_.Send(response);
     });
   }
 };
@@ -316,13 +316,13 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
   Status Check() override { return request_.after().empty() ? Status::Ok() : CheckId(request_.after()); }
   void Run() override {
     limit_ = request_.limit() <= 0 ? kPage : std::min(request_.limit(), kPage);
-    answer_.set_restored(identity().restored != 0);
+    response_.set_restored(identity().restored != 0);
     if (request_.all()) {
       // Each has up to three keys; a page ends with a whole one.
       return Read(txn::AllEntries(request_.after()), 3 * limit_ + 3,
-                  [this](const txn::StoreAnswer& found, bool more) { Send(txn::ParseEntries(found.found), more); });
+                  [this](const txn::StoreResponse& found, bool more) { Send(txn::ParseEntries(found.found), more); });
     }
-    Read(txn::OpenEntries(request_.after()), limit_, [this](const txn::StoreAnswer& found, bool more) {
+    Read(txn::OpenEntries(request_.after()), limit_, [this](const txn::StoreResponse& found, bool more) {
       const auto open = txn::ParseOpen(found.found);
       if (open.empty()) return Send({}, false);
       txn::StoreTransaction read;
@@ -333,7 +333,7 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
   void ReadEach(std::vector<txn::KeyRange> ranges, std::size_t at, bool more) {
     if (at == ranges.size()) return Send(std::move(entries_), more);
     const txn::KeyRange range = ranges[at];
-    Read(range, 0, [this, ranges = std::move(ranges), at, more](const txn::StoreAnswer& found, bool) mutable {
+    Read(range, 0, [this, ranges = std::move(ranges), at, more](const txn::StoreResponse& found, bool) mutable {
       for (txn::Entry& entry : txn::ParseEntries(found.found)) {
         if (entry.outcome == txn::Outcome::kOpen) entries_.push_back(std::move(entry));
       }
@@ -347,14 +347,14 @@ class ListCall final : public ReadingCall<quorate::v1::ListRequest> {
     } else if (more && request_.all() && entries.size() > 1) {
       entries.pop_back();  // the rest of its keys may lie on the next page
     }
-    for (const txn::Entry& entry : entries) *answer_.add_transactions() = dtx::ToTransaction(entry, identity().service);
-    answer_.set_more(more);
-    *answer_.mutable_header() = header_;
-    reply_.Send(answer_);
+    for (const txn::Entry& entry : entries) *response_.add_transactions() = dtx::ToTransaction(entry, identity().service);
+    response_.set_more(more);
+    *response_.mutable_header() = header_;
+    reply_.Send(response_);
   }
   std::int64_t limit_ = kPage;
   std::vector<txn::Entry> entries_;
-  quorate::v1::ListResponse answer_;
+  quorate::v1::ListResponse response_;
 };
 
 }  // namespace

@@ -19,8 +19,8 @@ using quorate::v1::Transaction;
 template <class Fixture>
 class Transactions : public Fixture {
  protected:
-  template <class Answer>
-  Result<Answer> Ask(const std::string& method, const google::protobuf::MessageLite& request,
+  template <class Response>
+  Result<Response> CallMethod(const std::string& method, const google::protobuf::MessageLite& request,
                      const std::string& token = "") {
     FakeCall call;
     if (!token.empty()) call.headers["token"] = token;
@@ -31,16 +31,16 @@ class Transactions : public Fixture {
     handler->OnDone();
     if (!call.finished) return Status::Internal("no answer");
     if (!call.finished->ok()) return *call.finished;
-    Answer answer;
-    EXPECT_TRUE(answer.ParseFromString(call.sent.front()));
-    return answer;
+    Response response;
+    EXPECT_TRUE(response.ParseFromString(call.sent.front()));
+    return response;
   }
   Result<Transaction> Begin(const std::string& id = "", const std::string& token = "") {
     quorate::v1::BeginRequest request;
     request.set_id(id);
     request.add_databases("stock");
     request.add_databases("orders");
-    return this->template Ask<Transaction>("Begin", request, token);
+    return this->template CallMethod<Transaction>("Begin", request, token);
   }
   // Takes 1 of what `key` must have as its value.
   static quorate::v1::DecideRequest Program(const std::string& id, const std::string& key, const std::string& is,
@@ -71,33 +71,33 @@ TEST_F(TransactionsTest, CommitsKeysWithTheOutcomeOnce) {
   EXPECT_EQ(begun->outcome(), quorate::v1::OPEN);
 
   const auto program = Program(begun->id(), "balance", "10", "9");
-  const Result<DecideResponse> first = Ask<DecideResponse>("Decide", program);
+  const Result<DecideResponse> first = CallMethod<DecideResponse>("Decide", program);
   ASSERT_TRUE(first.ok()) << first.status().message();
   EXPECT_EQ(first->outcome(), quorate::v1::COMMIT);
   ASSERT_EQ(first->responses_size(), 2);
   EXPECT_EQ(first->responses(1).response_range().kvs(0).value(), "9");
 
   const Revision revision = backend_.machine().revision();
-  const Result<DecideResponse> again = Ask<DecideResponse>("Decide", program);
+  const Result<DecideResponse> again = CallMethod<DecideResponse>("Decide", program);
   EXPECT_EQ(again->outcome(), quorate::v1::COMMIT);
   EXPECT_TRUE(again->repeated());
   EXPECT_EQ(backend_.machine().revision(), revision);
 
   quorate::v1::GetRequest get;
   get.set_id(begun->id());
-  EXPECT_EQ(Ask<Transaction>("Get", get)->outcome(), quorate::v1::COMMIT);
-  EXPECT_EQ(Ask<DecideResponse>("Decide", Program(begun->id(), "balance", "9", "8")).status().code(),
+  EXPECT_EQ(CallMethod<Transaction>("Get", get)->outcome(), quorate::v1::COMMIT);
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(begun->id(), "balance", "9", "8")).status().code(),
             StatusCode::kAlreadyExists);
 }
 
 TEST_F(TransactionsTest, ComparesThatDoNotHoldAbort) {
   Put("balance", "10");
   const std::string id = Begin()->id();
-  const Result<DecideResponse> decided = Ask<DecideResponse>("Decide", Program(id, "balance", "11", "9"));
+  const Result<DecideResponse> decided = CallMethod<DecideResponse>("Decide", Program(id, "balance", "11", "9"));
   ASSERT_TRUE(decided.ok()) << decided.status().message();
   EXPECT_EQ(decided->outcome(), quorate::v1::ABORT);
   EXPECT_TRUE(decided->compares_failed());
-  EXPECT_EQ(Ask<DecideResponse>("Decide", Program(id, "balance", "10", "9"))->outcome(), quorate::v1::ABORT);
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(id, "balance", "10", "9"))->outcome(), quorate::v1::ABORT);
 }
 
 TEST_F(TransactionsTest, AnAbortIsForGoodAndOpenOnesAreListed) {
@@ -106,21 +106,21 @@ TEST_F(TransactionsTest, AnAbortIsForGoodAndOpenOnesAreListed) {
   quorate::v1::AbortRequest abort;
   abort.set_id(id);
   abort.set_why("out of stock");
-  EXPECT_EQ(Ask<DecideResponse>("Abort", abort)->outcome(), quorate::v1::ABORT);
-  EXPECT_EQ(Ask<DecideResponse>("Decide", Program(id, "a", "", "1"))->outcome(), quorate::v1::ABORT);
+  EXPECT_EQ(CallMethod<DecideResponse>("Abort", abort)->outcome(), quorate::v1::ABORT);
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(id, "a", "", "1"))->outcome(), quorate::v1::ABORT);
   quorate::v1::ListRequest list;
-  const auto open = Ask<quorate::v1::ListResponse>("List", list);
+  const auto open = CallMethod<quorate::v1::ListResponse>("List", list);
   ASSERT_EQ(open->transactions_size(), 1);
   EXPECT_EQ(open->transactions(0).id(), other);
   list.set_all(true);
-  const auto all = Ask<quorate::v1::ListResponse>("List", list);
+  const auto all = CallMethod<quorate::v1::ListResponse>("List", list);
   ASSERT_EQ(all->transactions_size(), 2);
   list.set_limit(1);
-  const auto page = Ask<quorate::v1::ListResponse>("List", list);
+  const auto page = CallMethod<quorate::v1::ListResponse>("List", list);
   ASSERT_EQ(page->transactions_size(), 1);
   EXPECT_TRUE(page->more());
   list.set_after(page->transactions(0).id());
-  EXPECT_EQ(Ask<quorate::v1::ListResponse>("List", list)->transactions(0).id(), all->transactions(1).id());
+  EXPECT_EQ(CallMethod<quorate::v1::ListResponse>("List", list)->transactions(0).id(), all->transactions(1).id());
 }
 
 TEST_F(TransactionsTest, WhoBeginsAnewTakesOverWhatIsOpen) {
@@ -128,18 +128,18 @@ TEST_F(TransactionsTest, WhoBeginsAnewTakesOverWhatIsOpen) {
   request.set_id(FreshId());
   request.add_databases("stock");
   request.set_retry(true);
-  const auto first = Ask<Transaction>("Begin", request);
-  const auto second = Ask<Transaction>("Begin", request);
+  const auto first = CallMethod<Transaction>("Begin", request);
+  const auto second = CallMethod<Transaction>("Begin", request);
   ASSERT_TRUE(first.ok() && second.ok());
   EXPECT_EQ(first->attempt(), 1);
   EXPECT_EQ(second->attempt(), 2);
   EXPECT_NE(first->branches(0).postgresql_name(), second->branches(0).postgresql_name());
   quorate::v1::DecideRequest decide = Program(request.id(), "a", "", "1");
   decide.clear_compare();
-  EXPECT_EQ(Ask<DecideResponse>("Decide", decide)->outcome(), quorate::v1::ABORT) << "the first attempt";
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", decide)->outcome(), quorate::v1::ABORT) << "the first attempt";
   decide.set_attempt(2);
-  EXPECT_EQ(Ask<DecideResponse>("Decide", decide)->outcome(), quorate::v1::COMMIT);
-  EXPECT_EQ(Ask<Transaction>("Begin", request)->outcome(), quorate::v1::COMMIT) << "it has happened";
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", decide)->outcome(), quorate::v1::COMMIT);
+  EXPECT_EQ(CallMethod<Transaction>("Begin", request)->outcome(), quorate::v1::COMMIT) << "it has happened";
 }
 
 TEST_F(TransactionsTest, WhatIsWrongIsRefusedInWords) {
@@ -149,14 +149,14 @@ TEST_F(TransactionsTest, WhatIsWrongIsRefusedInWords) {
   ASSERT_TRUE(Begin(id).ok());
   // The outcomes would mean nothing.
   EXPECT_EQ(
-      Ask<DecideResponse>("Decide", Program(id, "quorate/dtx/t/" + id + "/01/outcome", "", "abort")).status().code(),
+      CallMethod<DecideResponse>("Decide", Program(id, "quorate/dtx/t/" + id + "/01/outcome", "", "abort")).status().code(),
       StatusCode::kInvalidArgument);
   quorate::v1::DecideRequest all = Program(id, "a", "", "1");
   all.add_success()->mutable_request_delete_range()->set_key("a");
   all.mutable_success(2)->mutable_request_delete_range()->set_range_end(std::string(1, '\0'));
-  EXPECT_EQ(Ask<DecideResponse>("Decide", all).status().code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", all).status().code(), StatusCode::kInvalidArgument);
   // Nobody knows it: no outcome is made up.
-  EXPECT_EQ(Ask<DecideResponse>("Decide", Program(FreshId(5), "a", "", "1"))->outcome(), quorate::v1::EXPIRED);
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(FreshId(5), "a", "", "1"))->outcome(), quorate::v1::EXPIRED);
 }
 
 TEST_F(TransactionsAuthTest, WhoMayWriteTheLedgerMayUseItForKeysThatAreTheirs) {
@@ -164,14 +164,14 @@ TEST_F(TransactionsAuthTest, WhoMayWriteTheLedgerMayUseItForKeysThatAreTheirs) {
   EXPECT_EQ(Begin().status().code(), StatusCode::kInvalidArgument) << "nobody";
   EXPECT_EQ(Begin("", ann).status().code(), StatusCode::kPermissionDenied);
   const std::string id = Begin("", Token("root"))->id();
-  EXPECT_EQ(Ask<DecideResponse>("Decide", Program(id, "a/1", "", "1"), ann).status().code(),
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(id, "a/1", "", "1"), ann).status().code(),
             StatusCode::kPermissionDenied);
   Grant("anns", coord::Permission::Type::kReadWrite, "quorate/dtx/", "quorate/dtx0");
-  EXPECT_EQ(Ask<DecideResponse>("Decide", Program(id, "z", "", "1"), ann).status().code(),
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(id, "z", "", "1"), ann).status().code(),
             StatusCode::kPermissionDenied);
   quorate::v1::DecideRequest program = Program(id, "a/1", "", "1");
   program.clear_compare();
-  EXPECT_EQ(Ask<DecideResponse>("Decide", program, ann)->outcome(), quorate::v1::COMMIT);
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", program, ann)->outcome(), quorate::v1::COMMIT);
 }
 
 }  // namespace

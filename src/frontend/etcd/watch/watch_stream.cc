@@ -93,7 +93,7 @@ void WatchStream::OnAnswered() {
 
 coord::RequestContext WatchStream::context() const {
   coord::RequestContext context;
-  context.who = who_->Show();
+  context.who = who_->GetCredential();
   return context;
 }
 

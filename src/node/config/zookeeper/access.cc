@@ -21,7 +21,7 @@ std::string SchemeOf(std::string_view provider) {
 
 void ReadProviders(Properties& given, frontend::zookeeper::Options* options) {
   bool digest = true;
-  given.TakeSwitch("DigestAuthenticationProvider.enabled", &digest);
+  given.TakeBool("DigestAuthenticationProvider.enabled", &digest);
   if (!digest) std::erase(options->schemes, "digest");
   const std::string hash = net::LowerCase(given.Take("DigestAuthenticationProvider.digestAlg").value_or("SHA1"));
   if (hash != "sha1" && hash != "sha-1") given.Refuse("DigestAuthenticationProvider.digestAlg", "only SHA1 is served");
@@ -90,16 +90,16 @@ bool IsSecretKey(std::string_view key) {
 std::string WithoutSecrets(std::string_view list) {
   Properties given;
   given.SetAll(list, "");
-  std::string shown;
+  std::string redacted;
   for (const auto& [key, value] : given.all()) {
-    shown.append(shown.empty() ? "" : ",").append(key).append("=").append(IsSecretKey(key) ? "(hidden)" : value.text);
+    redacted.append(redacted.empty() ? "" : ",").append(key).append("=").append(IsSecretKey(key) ? "(hidden)" : value.text);
   }
-  return shown;
+  return redacted;
 }
 
 bool IsSwitchedOn(Properties& given, std::string_view key) {
   bool on = false;
-  given.TakeSwitch(key, &on);
+  given.TakeBool(key, &on);
   return on;
 }
 

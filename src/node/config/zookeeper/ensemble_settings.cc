@@ -53,8 +53,8 @@ env::HostPort EnsembleSettings::PeerOf(const ServerLine& line) const {
 
 EnsembleSettings ReadEnsemble(Properties& given) {
   EnsembleSettings settings;
-  given.TakeSwitch("reconfigEnabled", &settings.reconfig_enabled);
-  given.TakeSwitch("standaloneEnabled", &settings.standalone_enabled);
+  given.TakeBool("reconfigEnabled", &settings.reconfig_enabled);
+  given.TakeBool("standaloneEnabled", &settings.standalone_enabled);
   given.TakeNumber("peerPortOffset", 0, UINT16_MAX, &settings.peer_port_offset);
   if (const std::optional<std::string> myid = given.Take("myid")) {
     settings.myid = ParseServerId(*myid);
@@ -75,7 +75,7 @@ EnsembleSettings ReadEnsemble(Properties& given) {
 void PassOverTheRest(Properties& given, EnsembleSettings* settings) {
   for (const auto& [key, value] : given.all()) {
     const Protection* const protection = ProtectionOf(key);
-    if (value.taken || (value.origin == kTypedOrigin && protection == nullptr)) continue;
+    if (value.consumed || (value.origin == kTypedOrigin && protection == nullptr)) continue;
     if (protection != nullptr && ::strcasecmp(value.text.c_str(), protection->harmless) != 0) {
       given.Refuse(key, "Quorate does not have this protection; remove the key to run without it");
     }

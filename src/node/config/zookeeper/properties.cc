@@ -38,7 +38,7 @@ void Properties::SetAll(std::string_view list, const std::string& origin) {
 std::optional<std::string> Properties::Take(std::string_view key) {
   const auto found = values_.find(key);
   if (found == values_.end()) return std::nullopt;
-  found->second.taken = true;
+  found->second.consumed = true;
   return found->second.text;
 }
 
@@ -52,7 +52,7 @@ void Properties::TakeNumber(std::string_view key, std::uint64_t least, std::uint
   Refuse(key, "\"" + *text + "\" is no number from " + std::to_string(least) + " to " + std::to_string(most));
 }
 
-void Properties::TakeSwitch(std::string_view key, bool* value) {
+void Properties::TakeBool(std::string_view key, bool* value) {
   const std::optional<std::string> text = Take(key);
   if (!text) return;
   const Result<bool> on = *text == "yes" || *text == "no" ? *text == "yes" : ParseSwitch(*text);

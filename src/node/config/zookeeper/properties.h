@@ -20,7 +20,7 @@ class Properties {
   struct Value {
     std::string text;
     std::string origin;  // "--zookeeper", or "FILE:LINE"
-    bool taken = false;
+    bool consumed = false;
   };
   using ByKey = std::map<std::string, Value, std::less<>>;
 
@@ -32,7 +32,7 @@ class Properties {
   std::optional<std::string> Take(std::string_view key);
   // Both leave `value` alone if the key is not there.
   void TakeNumber(std::string_view key, std::uint64_t least, std::uint64_t most, std::uint64_t* value);
-  void TakeSwitch(std::string_view key, bool* value);
+  void TakeBool(std::string_view key, bool* value);
   void Refuse(std::string_view key, const std::string& why);
 
   const ByKey& all() const { return values_; }

@@ -20,8 +20,8 @@ struct SaslSettings {
 class ForgivingExchange final : public SaslExchange {
  public:
   explicit ForgivingExchange(std::unique_ptr<SaslExchange> strict) : strict_(std::move(strict)) {}
-  Result<Step> Take(std::string_view token) override {
-    Result<Step> step = strict_->Take(token);
+  Result<Step> ProcessToken(std::string_view token) override {
+    Result<Step> step = strict_->ProcessToken(token);
     return step.ok() ? *std::move(step) : Step();
   }
 

@@ -37,11 +37,11 @@ void ReadLimits(Properties& given, frontend::zookeeper::Options* options) {
 }
 
 void ReadFeatures(Properties& given, frontend::zookeeper::Options* options) {
-  given.TakeSwitch("readonlymode.enabled", &options->read_only_mode);
-  given.TakeSwitch("extendedTypesEnabled", &options->ttl_nodes);
-  given.TakeSwitch("enforceQuota", &options->enforce_quotas);
-  given.TakeSwitch("clickhouseOperations", &options->clickhouse_operations);
-  given.TakeSwitch("skipACL", &options->skip_acls);
+  given.TakeBool("readonlymode.enabled", &options->read_only_mode);
+  given.TakeBool("extendedTypesEnabled", &options->ttl_nodes);
+  given.TakeBool("enforceQuota", &options->enforce_quotas);
+  given.TakeBool("clickhouseOperations", &options->clickhouse_operations);
+  given.TakeBool("skipACL", &options->skip_acls);
   if (const auto super = given.Take("DigestAuthenticationProvider.superDigest")) {
     options->super_users.push_back({"digest", *super});
   }
@@ -52,7 +52,7 @@ void ReadFeatures(Properties& given, frontend::zookeeper::Options* options) {
 Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties properties) {
   Settings settings;
   settings.listen = std::move(listen);
-  properties.TakeSwitch("awaitImport", &settings.await_import);
+  properties.TakeBool("awaitImport", &settings.await_import);
   ReadTimes(properties, &settings);
   settings.words = ReadWords(properties, settings.listen);
   settings.ensemble = ReadEnsemble(properties);
@@ -61,7 +61,7 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   settings.access = ReadAccess(properties, &settings.service);
   PassOverTheRest(properties, &settings.ensemble);
   for (const auto& [key, value] : properties.all()) {
-    if (!value.taken) properties.Refuse(key, "no such setting; docs/compat/zookeeper.md lists them");
+    if (!value.consumed) properties.Refuse(key, "no such setting; docs/compat/zookeeper.md lists them");
   }
   RETURN_IF_ERROR(properties.status());
   return settings;

@@ -48,12 +48,12 @@ TlsOptions ReadTlsOptions(Properties& given, const std::string& prefix) {
   if (given.Take(prefix + "context.supplier.class")) {
     given.Refuse(prefix + "context.supplier.class", "a class cannot be loaded: name a key store");
   }
-  const std::string asks = net::LowerCase(given.Take(prefix + "clientAuth").value_or(""));
-  if (asks == "want") {
+  const std::string client_auth = net::LowerCase(given.Take(prefix + "clientAuth").value_or(""));
+  if (client_auth == "want") {
     tls.asks = TlsOptions::Asks::kPolitely;
-  } else if (asks == "none") {
+  } else if (client_auth == "none") {
     tls.asks = TlsOptions::Asks::kNever;
-  } else if (asks != "need" && !asks.empty()) {
+  } else if (client_auth != "need" && !client_auth.empty()) {
     given.Refuse(prefix + "clientAuth", "say need, want or none");
   }
   ReadVersionsAndCiphers(given, prefix, &tls);
@@ -97,7 +97,7 @@ void ReadQuorumTls(Properties& given, Access* access) {
   given.Take("sslQuorumReloadCertFiles");  // always
   const bool on = IsSwitchedOn(given, "sslQuorum");
   access->check_members = on;
-  given.TakeSwitch("ssl.quorum.hostnameVerification", &access->check_members);
+  given.TakeBool("ssl.quorum.hostnameVerification", &access->check_members);
   TlsOptions tls = ReadTlsOptions(given, "ssl.quorum.");
   tls.hosts = TlsOptions::Hosts::kNobody;
   if (on && OpenStores(given, "sslQuorum", "ssl.quorum.", tls, true) != nullptr) access->quorum_tls = std::move(tls);

@@ -27,13 +27,13 @@ WordsSettings ReadWords(Properties& given, const std::vector<env::HostPort>& lis
   const std::string whitelist = given.Take("4lw.commands.whitelist").value_or("");
   for (const std::string_view word : SplitList(whitelist)) settings.whitelist.emplace(word);
   bool read_only_mode = false;
-  given.TakeSwitch("readonlymode.enabled", &read_only_mode);
+  given.TakeBool("readonlymode.enabled", &read_only_mode);
   if (read_only_mode) settings.whitelist.emplace("isro");  // its clients look for a better server by it
 
   const std::string host = listen.empty() ? "127.0.0.1" : listen.front().host;
   settings.admin = ReadHttpAddress(given, "admin.serverAddress", "admin.serverPort", {host, kAdminServerPort});
   bool admin = settings.admin.named;
-  given.TakeSwitch("admin.enableServer", &admin);
+  given.TakeBool("admin.enableServer", &admin);
   if (!admin) settings.admin = {};
   settings.command_url = given.Take("admin.commandURL").value_or("/commands");
   if (!settings.command_url.starts_with('/') || settings.command_url.find_first_of("\"<>& ") != std::string::npos) {

@@ -24,7 +24,7 @@ GrpcHealth::GrpcHealth(net::Reactor& reactor, env::Executor& executor, const std
   request_ = std::move(request).Take();
 }
 
-void GrpcHealth::Ask(const env::HostPort& where, std::shared_ptr<env::TlsContext> tls) {
+void GrpcHealth::Start(const env::HostPort& where, std::shared_ptr<env::TlsContext> tls) {
   channel_.Connect(where.host, where.port, std::move(tls));
 }
 

@@ -21,7 +21,7 @@ class GrpcHealth final : private net::ClientCallHandler {
   using Done = std::function<void(const Status&)>;
 
   GrpcHealth(net::Reactor& reactor, env::Executor& executor, const std::string& service, Done done);
-  void Ask(const env::HostPort& where, std::shared_ptr<env::TlsContext> tls);
+  void Start(const env::HostPort& where, std::shared_ptr<env::TlsContext> tls);
 
  private:
   void OnState(net::ChannelState state, const Status& why);

@@ -81,7 +81,7 @@ class Prober::Run final : public Probe {
 
   std::uint64_t left_ns() const { return deadline_ns_ - std::min(deadline_ns_, net::Reactor::NowNs()); }
   void AwaitDeadline() {
-    timer_.Set(left_ns(), [this] { Say(kCritical, "no answer in time"); });
+    timer_.Set(left_ns(), [this] { FinishWithTitle(kCritical, "no answer in time"); });
   }
 
   void OnResolved(const Result<Resolver::Addresses>& found) {
@@ -94,7 +94,7 @@ class Prober::Run final : public Probe {
   }
 
   void CallNext(const std::string& last_failure) {
-    if (next_ == addresses_.size()) return Say(kCritical, last_failure);
+    if (next_ == addresses_.size()) return FinishWithTitle(kCritical, last_failure);
     const std::uint64_t connect_ns = left_ns() / (addresses_.size() - next_);
     const env::HostPort where{addresses_[next_++].ToString(), target_.where.port};
     switch (target_.protocol) {
@@ -111,7 +111,7 @@ class Prober::Run final : public Probe {
     dial_ =
         env::TcpDial::Start(prober_.reactor_.context(), prober_.executor_, where, connect_ns,
                             [this](env::TcpDial::Outcome outcome, const auto& /*socket*/, const std::string& error) {
-                              outcome == env::TcpDial::Outcome::kConnected ? Say(kPassing, "Success") : CallNext(error);
+                              outcome == env::TcpDial::Outcome::kConnected ? FinishWithTitle(kPassing, "Success") : CallNext(error);
                             });
   }
 
@@ -119,22 +119,22 @@ class Prober::Run final : public Probe {
     timer_.Cancel();  // the call keeps the time, and then still tells the status of a body that never ends
     net::HttpClient client(prober_.reactor_, prober_.executor_, where, tls_);
     http_ =
-        client.Ask(target_.request, {left_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
+        client.Send(target_.request, {left_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
           if (!reply.ok()) return Fail(reply.status());
-          Say(HealthOfHttp(reply->status), reply->status_text + " Output: " + reply->body);
+          FinishWithTitle(HealthOfHttp(reply->status), reply->status_text + " Output: " + reply->body);
         });
   }
 
   void CallGrpc(const env::HostPort& where) {
     grpc_.emplace(prober_.reactor_, prober_.executor_, target_.grpc_service,
-                  [this](const Status& status) { status.ok() ? Say(kPassing, "success") : Fail(status); });
-    grpc_->Ask(where, tls_);
+                  [this](const Status& status) { status.ok() ? FinishWithTitle(kPassing, "success") : Fail(status); });
+    grpc_->Start(where, tls_);
   }
 
   void Fail(const Status& why) {
-    why.code() == StatusCode::kFailedPrecondition ? CallNext(why.message()) : Say(kCritical, why.message());
+    why.code() == StatusCode::kFailedPrecondition ? CallNext(why.message()) : FinishWithTitle(kCritical, why.message());
   }
-  void Say(const char* status, const std::string& words) { End(status, target_.title + ": " + words); }
+  void FinishWithTitle(const char* status, const std::string& words) { End(status, target_.title + ": " + words); }
   void End(const char* status, std::string_view output) {
     Verdict verdict{status, ""};
     frontend::json::AppendValidUtf8(output.substr(0, kProbeOutputBytes), &verdict.output);

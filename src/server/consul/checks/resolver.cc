@@ -18,7 +18,7 @@ struct Resolver::Shared {
     std::weak_ptr<Done> done;
   };
 
-  static Result<Addresses> AskSystem(const std::string& host) {
+  static Result<Addresses> ResolveBlocking(const std::string& host) {
     addrinfo hints{}, *found = nullptr;
     hints.ai_socktype = SOCK_STREAM;
     if (const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found)) {
@@ -38,14 +38,14 @@ struct Resolver::Shared {
       questions.pop_front();
       if (question.done.expired()) continue;
       lock.unlock();
-      const Result<Addresses> addresses = AskSystem(question.host);
+      const Result<Addresses> addresses = ResolveBlocking(question.host);
       lock.lock();
-      Answer(question.done, addresses);
+      PostResult(question.done, addresses);
     }
     --threads;
   }
 
-  void Answer(const std::weak_ptr<Done>& done, const Result<Addresses>& addresses) const {
+  void PostResult(const std::weak_ptr<Done>& done, const Result<Addresses>& addresses) const {
     if (executor == nullptr) return;
     executor->Post([done, addresses] {
       if (const auto callback = done.lock()) (*callback)(addresses);
@@ -71,7 +71,7 @@ std::shared_ptr<Resolver::Done> Resolver::Resolve(const std::string& host, Done 
   auto callback = std::make_shared<Done>(std::move(done));
   const std::lock_guard lock(shared_->mutex);
   if (const auto address = net::IpAddress::Parse(host)) {
-    shared_->Answer(callback, Addresses{*address});
+    shared_->PostResult(callback, Addresses{*address});
     return callback;
   }
   try {
@@ -81,7 +81,7 @@ std::shared_ptr<Resolver::Done> Resolver::Resolve(const std::string& host, Done 
     }
     shared_->questions.push_back({host, callback});
   } catch (const std::system_error& error) {
-    shared_->Answer(callback, Status::ResourceExhausted(std::string("no thread to resolve the name: ") + error.what()));
+    shared_->PostResult(callback, Status::ResourceExhausted(std::string("no thread to resolve the name: ") + error.what()));
   }
   return callback;
 }

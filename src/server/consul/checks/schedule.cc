@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint64_t kUnsetIntervalNs = 10 * kNsPerSecond;
 constexpr std::uint64_t kIntervalNsMax = 365 * 86'400 * kNsPerSecond;
-constexpr std::uint64_t kOutputKeptNs = 300 * kNsPerSecond;
+constexpr std::uint64_t kOutputRefreshNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kSpreadPerCheckNs = 10'000'000;
 
 }  // namespace
@@ -46,13 +46,13 @@ struct Schedule::Entry : std::enable_shared_from_this<Entry> {
   env::ScopedTimer timer;
   std::unique_ptr<Prober::Probe> probe;
   std::int64_t successes = 0, failures = 0;
-  Verdict told;
-  std::uint64_t told_since_ns = 0;
+  Verdict reported;
+  std::uint64_t reported_at_ns = 0;
 };
 
 Schedule::Schedule(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,
-                   std::size_t probes_max, Tell tell)
-    : executor_(executor), prober_(reactor, executor, std::move(networks)), tell_(std::move(tell)), free_slots_(probes_max) {}
+                   std::size_t probes_max, ResultCallback on_result)
+    : executor_(executor), prober_(reactor, executor, std::move(networks)), on_result_(std::move(on_result)), free_slots_(probes_max) {}
 
 Schedule::~Schedule() = default;
 
@@ -76,7 +76,7 @@ void Schedule::Run(const Checks& checks) {
 
 const Verdict* Schedule::VerdictOf(const std::string& key) const {
   const auto found = entries_.find(key);
-  return found == entries_.end() || found->second->told.status.empty() ? nullptr : &found->second->told;
+  return found == entries_.end() || found->second->reported.status.empty() ? nullptr : &found->second->reported;
 }
 
 void Schedule::Await(Entry& entry, std::uint64_t delay_ns) {
@@ -104,11 +104,11 @@ void Schedule::OnProbed(Entry& entry, Verdict verdict) {
   StartDue();
   if (!entry.Count(verdict.status == coord::consul::kCritical)) return;
   const std::uint64_t now_ns = net::Reactor::NowNs();
-  if (verdict.status != entry.told.status || now_ns - entry.told_since_ns >= kOutputKeptNs) {
-    entry.told = std::move(verdict);
-    entry.told_since_ns = now_ns;
+  if (verdict.status != entry.reported.status || now_ns - entry.reported_at_ns >= kOutputRefreshNs) {
+    entry.reported = std::move(verdict);
+    entry.reported_at_ns = now_ns;
   }
-  tell_(entry.key);
+  on_result_(entry.key);
 }
 
 }  // namespace quorate::server::consul

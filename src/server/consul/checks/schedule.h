@@ -24,10 +24,10 @@ class Schedule {
  public:
   using Checks = std::map<std::string, const coord::consul::Check*>;  // by any key; each HasTarget
   // There is a verdict: after every probe that is over its threshold. It does not call Run.
-  using Tell = std::function<void(const std::string& key)>;
+  using ResultCallback = std::function<void(const std::string& key)>;
 
   Schedule(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, std::size_t probes_max,
-           Tell tell);
+           ResultCallback on_result);
   ~Schedule();
 
   // These and no others. One that is defined and was created as before goes on undisturbed.
@@ -44,7 +44,7 @@ class Schedule {
 
   env::Executor& executor_;
   Prober prober_;
-  const Tell tell_;
+  const ResultCallback on_result_;
   std::size_t free_slots_;  // for more probes
   std::uint64_t probes_ = 0;
   std::map<std::string, std::shared_ptr<Entry>> entries_;

@@ -24,7 +24,7 @@ bool IsBoundToItsHost(const coord::consul::Check& check) {
 
 }  // namespace
 
-bool Sharing::Follow(const coord::consul::Store& store) {
+bool Sharing::Refresh(const coord::consul::Store& store) {
   const bool was_settled = settled();
   const coord::consul::Texts before = std::exchange(members_, {});
   for (const Note& note : store.All<Note>(kCheckerNote)) {

@@ -28,7 +28,7 @@ class Sharing {
 
   explicit Sharing(std::string_view own_node) : self_(coord::consul::Lower(own_node)) {}
 
-  bool Follow(const coord::consul::Store& store);  // whether duties may have changed
+  bool Refresh(const coord::consul::Store& store);  // whether duties may have changed
   coord::consul::Operations Beat(const coord::consul::Store& store) const;
   Duty DutyOf(const coord::consul::Check& check) const;  // REQUIRES HasTarget
 

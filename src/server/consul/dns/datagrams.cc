@@ -14,8 +14,8 @@ namespace quorate::server::consul {
 
 class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(net::Reactor& reactor, frontend::dns::Responder* responder, Ask ask)
-      : responder_(responder), ask_(std::move(ask)), socket_(reactor.context()) {}
+  Impl(net::Reactor& reactor, frontend::dns::Responder* responder, QueryHandler handler)
+      : responder_(responder), handler_(std::move(handler)), socket_(reactor.context()) {}
 
   Status Listen(const env::HostPort& address) {
     boost::system::error_code error;
@@ -28,9 +28,9 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
     socket_.set_option(Udp::socket::receive_buffer_size(kSocketBytes), error);  // as far as the system allows
     socket_.set_option(Udp::socket::send_buffer_size(kSocketBytes), error);
     const bool v4 = endpoint.address().is_v4();
-    const int tell_whom = endpoint.address().is_unspecified() ? 1 : 0;
+    const int want_pktinfo = endpoint.address().is_unspecified() ? 1 : 0;
     ::setsockopt(socket_.native_handle(), v4 ? IPPROTO_IP : IPPROTO_IPV6, v4 ? IP_PKTINFO : IPV6_RECVPKTINFO,
-                 &tell_whom, sizeof tell_whom);
+                 &want_pktinfo, sizeof want_pktinfo);
     Await();
     return Status::Ok();
   }
@@ -44,7 +44,7 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
 
   struct Slot {
     sockaddr_in6 from;
-    alignas(cmsghdr) char asked[CMSG_SPACE(sizeof(in6_pktinfo))];  // which of our addresses
+    alignas(cmsghdr) char control[CMSG_SPACE(sizeof(in6_pktinfo))];  // which of our addresses
     char question[1500];
     iovec bytes;
     std::string answer;
@@ -63,7 +63,7 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
 
   // Slow questions leave the rest of their batch to later turns of the loop.
   void AnswerBatch() {
-    Send(Answer());
+    Send(BuildResponses());
     if (next_ >= received_) return Await();
     boost::asio::post(socket_.get_executor(), [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->AnswerBatch();
@@ -74,15 +74,15 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
     for (std::size_t i = 0; i < kBatch; ++i) {
       Slot& slot = slots_[i];
       slot.bytes = {slot.question, sizeof slot.question};
-      messages_[i].msg_hdr = {&slot.from, sizeof slot.from, &slot.bytes, 1, slot.asked, sizeof slot.asked, 0};
+      messages_[i].msg_hdr = {&slot.from, sizeof slot.from, &slot.bytes, 1, slot.control, sizeof slot.control, 0};
     }
     return ::recvmmsg(socket_.native_handle(), messages_.data(), kBatch, MSG_DONTWAIT, nullptr);
   }
 
   // Turns the messages round, and says how many there are now.
-  int Answer() {
+  int BuildResponses() {
     const std::uint64_t now_ns = net::Reactor::CoarseNowNs();
-    int answered = 0;
+    int response_count = 0;
     while (next_ < received_) {
       const int i = next_++;
       Slot& slot = slots_[i];
@@ -91,11 +91,11 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
       if (responder_ != nullptr) responder_->AnswerDatagram(question, from, now_ns, &slot.answer);
       slot.bytes = {slot.answer.data(), slot.answer.size()};
       ForgetInterface(messages_[i].msg_hdr);
-      if (ask_ && pending_reply_token_.use_count() <= kPendingRepliesMax) ask_(question, from, ReplyTo(slot, messages_[i].msg_hdr));
-      if (!slot.answer.empty()) messages_[answered++] = messages_[i];
+      if (handler_ && pending_reply_token_.use_count() <= kPendingRepliesMax) handler_(question, from, ReplyTo(slot, messages_[i].msg_hdr));
+      if (!slot.answer.empty()) messages_[response_count++] = messages_[i];
       if (net::Reactor::CoarseNowNs() - now_ns > kBatchNsMax) break;
     }
-    return answered;
+    return response_count;
   }
 
   Reply ReplyTo(Slot slot, msghdr message) {
@@ -104,18 +104,18 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
       if (self == nullptr || answer.empty()) return;
       slot.answer = answer;
       slot.bytes = {slot.answer.data(), slot.answer.size()};
-      message = {&slot.from, message.msg_namelen, &slot.bytes, 1, slot.asked, message.msg_controllen, 0};
+      message = {&slot.from, message.msg_namelen, &slot.bytes, 1, slot.control, message.msg_controllen, 0};
       ::sendmsg(self->socket_.native_handle(), &message, MSG_DONTWAIT);
     };
   }
 
   // The way back need not be the way in.
   static void ForgetInterface(msghdr& message) {
-    cmsghdr* const asked = CMSG_FIRSTHDR(&message);
-    if (asked == nullptr) return;
-    const bool v4 = asked->cmsg_level == IPPROTO_IP;
+    cmsghdr* const control = CMSG_FIRSTHDR(&message);
+    if (control == nullptr) return;
+    const bool v4 = control->cmsg_level == IPPROTO_IP;
     const std::size_t at = v4 ? offsetof(in_pktinfo, ipi_ifindex) : offsetof(in6_pktinfo, ipi6_ifindex);
-    std::memset(CMSG_DATA(asked) + at, 0, sizeof(int));
+    std::memset(CMSG_DATA(control) + at, 0, sizeof(int));
   }
 
   // One that cannot be sent does not keep the others back.
@@ -126,7 +126,7 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   frontend::dns::Responder* const responder_;  // or
-  const Ask ask_;
+  const QueryHandler handler_;
   const std::shared_ptr<const bool> pending_reply_token_ = std::make_shared<const bool>(true);
   Udp::socket socket_;
   std::array<Slot, kBatch> slots_{};
@@ -138,8 +138,8 @@ class Datagrams::Impl : public std::enable_shared_from_this<Impl> {
 Datagrams::Datagrams(net::Reactor& reactor, frontend::dns::Responder& responder)
     : impl_(std::make_shared<Impl>(reactor, &responder, nullptr)) {}
 
-Datagrams::Datagrams(net::Reactor& reactor, Ask ask)
-    : impl_(std::make_shared<Impl>(reactor, nullptr, std::move(ask))) {}
+Datagrams::Datagrams(net::Reactor& reactor, QueryHandler handler)
+    : impl_(std::make_shared<Impl>(reactor, nullptr, std::move(handler))) {}
 
 Datagrams::~Datagrams() = default;
 

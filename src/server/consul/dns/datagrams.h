@@ -21,8 +21,8 @@ class Datagrams {
   Datagrams(net::Reactor& reactor, frontend::dns::Responder& responder);
   // For who answers later, or never. While a thousand replies are held, questions are dropped.
   using Reply = std::function<void(std::string_view answer)>;
-  using Ask = std::function<void(std::string_view question, const net::IpAddress& from, Reply reply)>;
-  Datagrams(net::Reactor& reactor, Ask ask);
+  using QueryHandler = std::function<void(std::string_view question, const net::IpAddress& from, Reply reply)>;
+  Datagrams(net::Reactor& reactor, QueryHandler handler);
   Datagrams(const Datagrams&) = delete;
   Datagrams& operator=(const Datagrams&) = delete;
   ~Datagrams();

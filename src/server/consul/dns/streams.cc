@@ -48,7 +48,7 @@ class Streams::Connection final : public net::StreamEvents,
     Disarm();  // A connection that waits for the pacer is not idle.
     all_.pacer_.Run([weak = weak_from_this()] {
       const auto self = weak.lock();
-      if (self != nullptr && !self->closed_) self->Answer() ? self->Flush() : self->Close();
+      if (self != nullptr && !self->closed_) self->AnswerNextQuery() ? self->Flush() : self->Close();
     });
   }
 
@@ -64,7 +64,7 @@ class Streams::Connection final : public net::StreamEvents,
     return input_.size() >= kLengthBytes && input_.size() >= kLengthBytes + frontend::dns::Read16(input_);
   }
 
-  bool Answer() {
+  bool AnswerNextQuery() {
     const std::size_t size = frontend::dns::Read16(input_);
     std::string answer;
     all_.responder_.AnswerOnStream(std::string_view(input_).substr(kLengthBytes, size), from_, &answer);
@@ -91,12 +91,12 @@ class Streams::Connection final : public net::StreamEvents,
 Streams::Streams(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer,
                  std::size_t connections_max)
     : reactor_(reactor), responder_(responder), pacer_(pacer), connections_max_(connections_max) {
-  const auto take = [this](net::Acceptor::Protocol::socket socket) {
+  const auto on_accept = [this](net::Acceptor::Protocol::socket socket) {
     boost::system::error_code gone;
     const auto from = net::IpAddress::OfSocket(*socket.remote_endpoint(gone).data());
     if (!gone) Serve(std::make_unique<net::TcpStream>(reactor_, std::move(socket)), from);
   };
-  acceptor_ = std::make_shared<net::Acceptor>(reactor.context(), take);
+  acceptor_ = std::make_shared<net::Acceptor>(reactor.context(), on_accept);
 }
 
 void Streams::Serve(std::unique_ptr<net::Stream> stream, const net::IpAddress& from) {

@@ -9,7 +9,7 @@ namespace quorate::sim::consul {
 namespace {
 
 constexpr std::uint64_t kThinkNsMax = 150 * kMillisecond;
-constexpr std::uint64_t kAnswersOfClientMin = 30;  // on average; a run with fewer proves nothing
+constexpr std::uint64_t kResponsesPerClientMin = 30;  // on average; a run with fewer proves nothing
 
 std::string Field(const std::string& name, const std::string& text) {
   return '"' + name + "\":\"" + text + '"';
@@ -41,7 +41,7 @@ void Clients::Turn(std::uint64_t client) {
 
 void Clients::WriteKey() {
   const std::string key = Numbered("kv/data/", random_.Below(3)), value = Numbered("v", random_.Below(2));
-  ports_.Ask(random_.Pick(std::vector<net::HttpRequest>{{"PUT", key, value},
+  ports_.Send(random_.Pick(std::vector<net::HttpRequest>{{"PUT", key, value},
                                                         {"PUT", key + "?cas=0", value},
                                                         {"PUT", "kv/lock/0", value},
                                                         {"DELETE", key, ""},
@@ -54,26 +54,26 @@ void Clients::WriteCatalog() {
   if (random_.Chance(300)) {
     if (random_.Chance(800))
       body += "," + (random_.Chance(700) ? Field("ServiceID", service) : Field("CheckID", check));
-    return ports_.Ask({"PUT", "catalog/deregister", body + "}"});
+    return ports_.Send({"PUT", "catalog/deregister", body + "}"});
   }
   body += "," + Field("Address", random_.Chance(800) ? "192.0.2.1" : "192.0.2.2");
   if (random_.Chance(500)) body += R"(,"Service":{)" + Field("Service", service) + "}";
   body +=
       R"(,"Check":{)" + Field("CheckID", check) + "," + Field("Status", random_.Chance(750) ? "passing" : "critical");
   if (random_.Chance(400)) body += "," + Field("ServiceID", service);
-  ports_.Ask({"PUT", "catalog/register", body + "}}"});
+  ports_.Send({"PUT", "catalog/register", body + "}}"});
 }
 
 bool Clients::HaveDoneEnough() const {
-  return count_ == 0 || (readers_.answers() >= kAnswersOfClientMin * count_ && holders_.grants() != 0);
+  return count_ == 0 || (readers_.responses() >= kResponsesPerClientMin * count_ && holders_.grants() != 0);
 }
 
-void Clients::Judge() {
+void Clients::CheckAtEnd() {
   Monitor& monitor = cluster_.monitor();
   if (monitor.model().consul().HasSessions())
     monitor.Report("consul-session", "a session is still there long after its time in a healed cluster");
   if (HaveDoneEnough()) return;
-  monitor.Report("effort", Numbered("Consul's clients got ", readers_.answers()) +
+  monitor.Report("effort", Numbered("Consul's clients got ", readers_.responses()) +
                                Numbered(" answers and ", holders_.grants()) + " locks");
 }
 

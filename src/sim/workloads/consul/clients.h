@@ -21,7 +21,7 @@ class Clients {
   void Stop() { stopped_ = true; }
   Accounts AccountsOf(ReplicaId member) const { return ports_.AccountsOf(member); }
   bool HaveDoneEnough() const;
-  void Judge();  // long after Stop, in a healed cluster
+  void CheckAtEnd();  // long after Stop, in a healed cluster
 
  private:
   void Turn(std::uint64_t client);

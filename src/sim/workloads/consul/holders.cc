@@ -29,16 +29,16 @@ void Holders::Act(std::uint64_t client) {
   if (draw < 5) {
     claim.over = true;
     claim.destroyed_ns = now();
-    ports_.Ask({"PUT", "session/destroy/" + claim.session, ""});
+    ports_.Send({"PUT", "session/destroy/" + claim.session, ""});
   } else if (draw < 15) {  // falls asleep, and wakes about when the leader ends it
     claim.over = true;
     cluster_.scheduler().At(claim.renewed_ns + (2 * kTtlMs + random_.Below(100)) * kMillisecond, kSimulator,
                             [this, &claim] { Renew(claim); });
   } else if (draw < 20) {
     claim.released = true;  // for good: this may arrive behind any later acquire
-    ports_.Ask({"PUT", "kv/" + claim.key + "?release=" + claim.session, ""});
+    ports_.Send({"PUT", "kv/" + claim.key + "?release=" + claim.session, ""});
   } else if (draw < 30) {
-    ports_.Ask({"PUT", "txn",
+    ports_.Send({"PUT", "txn",
                 R"([{"KV":{"Verb":"set","Key":"data/0"}},{"KV":{"Verb":"check-session","Key":")" + claim.key +
                     R"(","Session":")" + claim.session + R"("}}])"});
   } else if (draw < 55) {
@@ -57,7 +57,7 @@ void Holders::Open(std::uint64_t client) {
   std::string body = Numbered(R"({"TTL":")", kTtlMs) + Numbered(R"(ms","LockDelay":")", claim.delay_ms) + R"(ms")";
   if (random_.Chance(500)) body += R"(,"Behavior":"delete")";
   if (claim.checked) body += R"(,"Node":"host0","NodeChecks":["check0"])";
-  ports_.Ask({"PUT", "session/create", body + "}"}, [this, client, &claim](const net::HttpResponse& response) {
+  ports_.Send({"PUT", "session/create", body + "}"}, [this, client, &claim](const net::HttpResponse& response) {
     if (response.status != 200) return;
     claim.session = frontend::consul::Input(response.body)["ID"].Text();
     current_[client] = &claim;
@@ -65,7 +65,7 @@ void Holders::Open(std::uint64_t client) {
 }
 
 void Holders::Renew(Claim& claim) {
-  ports_.Ask({"PUT", "session/renew/" + claim.session, ""}, [this, &claim,
+  ports_.Send({"PUT", "session/renew/" + claim.session, ""}, [this, &claim,
                                                              sent = now()](const net::HttpResponse& response) {
     if (response.status == 200) claim.renewed_ns = std::max(claim.renewed_ns, sent);
     if (response.status != 404) return;
@@ -77,7 +77,7 @@ void Holders::Renew(Claim& claim) {
 }
 
 void Holders::Acquire(Claim& claim) {
-  ports_.Ask({"PUT", "kv/" + claim.key + "?acquire=" + claim.session, "mine"},
+  ports_.Send({"PUT", "kv/" + claim.key + "?acquire=" + claim.session, "mine"},
              [this, &claim, sent = now()](const net::HttpResponse& response) {
                if (response.body != "true") return;
                ++grants_;

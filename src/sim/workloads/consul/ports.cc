@@ -13,8 +13,8 @@ namespace {
 
 struct Exchange final : net::HttpExchange {
   void Respond(net::HttpResponse response) override {
-    CHECK(answered != nullptr) << "a request is answered twice";
-    std::exchange(answered, nullptr)(response);
+    CHECK(on_response != nullptr) << "a request is answered twice";
+    std::exchange(on_response, nullptr)(response);
   }
   void Begin(const net::HttpResponse&) override { CHECK(false) << "no client asks for an answer in pieces"; }
   void Write(std::string) override {}
@@ -25,7 +25,7 @@ struct Exchange final : net::HttpExchange {
   void Reserve(std::size_t) override {}
   std::string peer() const override { return "192.0.2.1:4711"; }
 
-  Ports::Answered answered;
+  Ports::ResponseCallback on_response;
   std::unique_ptr<net::HttpHandler> handler;
 };
 
@@ -39,7 +39,7 @@ struct Ports::Port {
   std::list<Exchange> open;
 };
 
-void Ports::Ask(const net::HttpRequest& request, const Answered& answered,
+void Ports::Send(const net::HttpRequest& request, const ResponseCallback& on_response,
                 const std::function<void(Member&)>& blocked) {
   const std::vector<Member*> members = cluster_.WithStanding(Standing::kMember);
   Member* member = members.empty() ? nullptr : random_.Pick(members);
@@ -47,8 +47,8 @@ void Ports::Ask(const net::HttpRequest& request, const Answered& answered,
   cluster_.scheduler().After(random_.Below(kMillisecond), member->process(), [=, this] {
     Port& port = PortOf(*member);
     const auto exchange = port.open.emplace(port.open.end());
-    exchange->answered = [=, &port](const net::HttpResponse& response) {
-      if (answered) answered(response);
+    exchange->on_response = [=, &port](const net::HttpResponse& response) {
+      if (on_response) on_response(response);
       member->executor().Post([exchange, &port] {
         exchange->handler->OnDone();
         port.open.erase(exchange);

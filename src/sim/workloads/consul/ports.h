@@ -22,13 +22,13 @@ inline std::uint64_t AtLeast(std::uint64_t ms) {
 
 class Ports {
  public:
-  using Answered = std::function<void(const net::HttpResponse&)>;
+  using ResponseCallback = std::function<void(const net::HttpResponse&)>;
 
   Ports(std::uint64_t seed, Cluster& cluster)
       : cluster_(cluster), random_(SeededRandom::ForPurpose(seed, "consul ports")) {}
 
   // Of any member; the target is what follows /v1/. `blocked` is told when the query begins to wait as it arrives.
-  void Ask(const net::HttpRequest& request, const Answered& answered = {},
+  void Send(const net::HttpRequest& request, const ResponseCallback& on_response = {},
            const std::function<void(Member&)>& blocked = {});
   Accounts AccountsOf(ReplicaId member) const;
 

@@ -9,7 +9,7 @@ namespace quorate::sim::consul {
 namespace {
 
 constexpr std::uint64_t kWaitMsMax = 8'000;  // ends before the accounts are looked at
-constexpr std::uint64_t kLookEveryNs = 100 * kMillisecond;
+constexpr std::uint64_t kPollIntervalNs = 100 * kMillisecond;
 
 std::string WordsOf(const Question& question, const std::string& body) {
   using frontend::consul::Value;
@@ -39,12 +39,12 @@ struct Readers::Query {
   Question question;
   Index least = 0, after = 0;
   std::uint64_t waits_until_ns = 0;  // at least
-  bool answered = false;
+  bool responded = false;
 };
 
 void Readers::Read() {
   const auto query = std::make_shared<Query>(Query{random_.Pick(Questions())});
-  const Index newest = model().AnswersTo(query->question).rbegin()->first;
+  const Index newest = model().ResultsOf(query->question).rbegin()->first;
   const std::uint64_t wait_ms = random_.Between(1, kWaitMsMax);
   const bool stale = random_.Chance(500);
   query->least = stale ? 0 : newest;
@@ -52,27 +52,27 @@ void Readers::Read() {
   query->waits_until_ns = cluster_.scheduler().now() + AtLeast(wait_ms);
   const std::string target = query->question.target() + Numbered("index=", query->after) + Numbered("&wait=", wait_ms) +
                              (stale ? "ms&stale" : "ms");
-  ports_.Ask(
+  ports_.Send(
       {"GET", target, ""},
       [this, query](const net::HttpResponse& response) {
-        query->answered = true;
-        if (response.status == 200 || response.status == 404) Judge(*query, response);
+        query->responded = true;
+        if (response.status == 200 || response.status == 404) CheckResponse(*query, response);
       },
       [this, query](Member& member) { WatchOver(query, member); });
 }
 
-void Readers::Judge(const Query& query, const net::HttpResponse& response) {
-  ++answers_;
+void Readers::CheckResponse(const Query& query, const net::HttpResponse& response) {
+  ++responses_;
   const std::string* header = net::FindHeader(response.headers, "X-Consul-Index");
   const Index index = header == nullptr ? 0 : std::stoull(*header);
   const auto wrong = [&](const char* checker, const std::string& how) {
     cluster_.monitor().Report(checker,
                               query.question.target() + Numbered(" was answered with index ", index) + ", " + how);
   };
-  const ConsulModel::Answers& answers = model().AnswersTo(query.question);
-  if (!answers.contains(index)) return wrong("consul-index", "which did not change it");
+  const ConsulModel::ResultHistory& results = model().ResultsOf(query.question);
+  if (!results.contains(index)) return wrong("consul-index", "which did not change it");
   const std::string words = WordsOf(query.question, response.body);
-  if (words != answers.at(index)) return wrong("consul-index", "as: " + words + "; right: " + answers.at(index));
+  if (words != results.at(index)) return wrong("consul-index", "as: " + words + "; right: " + results.at(index));
   if (index < query.least) return wrong("consul-index", Numbered("and was asked at ", query.least));
   if (index <= query.after && cluster_.scheduler().now() < query.waits_until_ns)
     wrong("consul-blocking", "before its time and without news");
@@ -81,8 +81,8 @@ void Readers::Judge(const Query& query, const net::HttpResponse& response) {
 // In the member's own tasks, which keep their order when it stands still.
 void Readers::WatchOver(const std::shared_ptr<Query>& query, Member& member) {
   const Index has = model().IndexAt(query->question, static_cast<Index>(member.machine().revision()));
-  cluster_.scheduler().After(kLookEveryNs, member.process(), [this, query, has, &member] {
-    if (query->answered) return;
+  cluster_.scheduler().After(kPollIntervalNs, member.process(), [this, query, has, &member] {
+    if (query->responded) return;
     if (has <= query->after) return WatchOver(query, member);
     cluster_.monitor().Report("consul-blocking", query->question.target() + Numbered("index=", query->after) +
                                                      Numbered(" stays blocked on member ", member.id().value) +

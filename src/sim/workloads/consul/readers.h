@@ -19,18 +19,18 @@ class Readers {
   Readers(Cluster& cluster, Ports& ports, SeededRandom& random) : cluster_(cluster), ports_(ports), random_(random) {}
 
   void Read();
-  std::uint64_t answers() const { return answers_; }
+  std::uint64_t responses() const { return responses_; }
 
  private:
   struct Query;
-  void Judge(const Query& query, const net::HttpResponse& response);
+  void CheckResponse(const Query& query, const net::HttpResponse& response);
   void WatchOver(const std::shared_ptr<Query>& query, Member& member);
   const ConsulModel& model() const { return cluster_.monitor().model().consul(); }
 
   Cluster& cluster_;
   Ports& ports_;
   SeededRandom& random_;
-  std::uint64_t answers_ = 0;
+  std::uint64_t responses_ = 0;
 };
 
 }  // namespace quorate::sim::consul

@@ -93,12 +93,12 @@ void Operator::Act(fleet::Admin& admin) {
   }
   if (stopped_) return;
   for (std::uint64_t number = 1; number <= options_.spaces; ++number) {
-    coord::Space asked;
-    asked.name = Numbered("s", number);
-    if (listed.contains(asked.name)) continue;
-    asked.protocol = consensus::kProtocols[random_.Below(std::size(consensus::kProtocols))];
-    asked.replica_count = DrawReplicaCount();
-    admin.Create(std::move(asked), [](const Result<GroupId>&) {});
+    coord::Space request;
+    request.name = Numbered("s", number);
+    if (listed.contains(request.name)) continue;
+    request.protocol = consensus::kProtocols[random_.Below(std::size(consensus::kProtocols))];
+    request.replica_count = DrawReplicaCount();
+    admin.Create(std::move(request), [](const Result<GroupId>&) {});
   }
   const auto chosen = listed.find(Numbered("s", random_.Between(1, options_.spaces)));
   if (chosen != listed.end()) Change(admin, *chosen->second);

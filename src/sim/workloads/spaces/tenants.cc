@@ -99,7 +99,7 @@ std::string Tenants::Restless(const Watched& space) const {
   return Unplaced(space);
 }
 
-bool Tenants::Settle() {
+bool Tenants::AwaitConvergence() {
   if (count_ == 0) return true;
   const auto placed = [this](const Watched& space) { return Unplaced(space); };
   const auto at_rest = [this](const Watched& space) { return Restless(space); };
@@ -129,7 +129,7 @@ bool Tenants::AllServe() {
     for (const Member* member : cluster_.WithStanding(Standing::kMember)) {
       for (const OperationKind kind : {OperationKind::kPut, OperationKind::kGet}) {
         ++unserved_[group];
-        AskUntilGood(group, member->id(), kind);
+        RetryUntilSuccess(group, member->id(), kind);
       }
     }
   }
@@ -138,12 +138,12 @@ bool Tenants::AllServe() {
   });
 }
 
-void Tenants::AskUntilGood(GroupId group, ReplicaId member, OperationKind kind) {
-  tenants_.at(group)->workload().Ask(member, kind, "key1", [=, this](const Operation& asked) {
-    if (asked.fate == OperationFate::kGood) {
+void Tenants::RetryUntilSuccess(GroupId group, ReplicaId member, OperationKind kind) {
+  tenants_.at(group)->workload().Ask(member, kind, "key1", [=, this](const Operation& operation) {
+    if (operation.fate == OperationFate::kGood) {
       --unserved_[group];
     } else if (cluster_.monitor().spaces().all().at(group).listed) {
-      cluster_.scheduler().After(kSpacePollIntervalNs, kSimulator, [=, this] { AskUntilGood(group, member, kind); });
+      cluster_.scheduler().After(kSpacePollIntervalNs, kSimulator, [=, this] { RetryUntilSuccess(group, member, kind); });
     }
   });
 }
@@ -181,7 +181,7 @@ void Tenants::CheckNothingIsLeft() {
   }
 }
 
-void Tenants::Judge() {
+void Tenants::CheckAtEnd() {
   if (count_ == 0) return;
   const auto at_rest = [this](const Watched& space) { return Restless(space); };
   if (!Await("sleep", kSpaceHealTimeoutNs, at_rest) || !cluster_.RunUntil(cluster_.scheduler().now() + 5 * kSecond))

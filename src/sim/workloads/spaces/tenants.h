@@ -21,8 +21,8 @@ class Tenants {
   Tenants(std::uint64_t seed, const Scenario& scenario, Cluster& cluster);
   void Start();
   void Stop(std::vector<ReplicaId> leaving);  // See Operator::Stop.
-  bool Settle();                              // false: a violation
-  void Judge();
+  bool AwaitConvergence();                              // false: a violation
+  void CheckAtEnd();
 
  private:
   using Watched = SpaceMonitors::Watched;
@@ -32,7 +32,7 @@ class Tenants {
   std::string Unplaced(const Watched& space) const;
   std::string Restless(const Watched& space) const;
   bool AllServe();
-  void AskUntilGood(GroupId group, ReplicaId member, OperationKind kind);
+  void RetryUntilSuccess(GroupId group, ReplicaId member, OperationKind kind);
   bool SleepersElect();
   bool ShrinkSleepers();
   void CheckNothingIsLeft();

@@ -35,7 +35,7 @@ std::vector<std::uint64_t> ElementsIn(const coord::ResponseOp& read) {
 
 std::size_t Appenders::Begin() {
   history_.push_back({.called_ns = callers_.cluster.scheduler().now(), .fate = ListFate::kUnknown});
-  asked_.emplace_back().transaction.id = callers_.NewId();
+  submissions_.emplace_back().transaction.id = callers_.NewId();
   return history_.size() - 1;
 }
 
@@ -53,23 +53,23 @@ void Appenders::DrawOperations(std::size_t number, bool writes, txn::Part* part)
   if (!writes || random.Chance(500)) ops.insert(random.Chance(500) ? ops.begin() : ops.end(), ReadOf(list));
 }
 
-void Appenders::AddOtherBranch(Asked* asked) {
-  std::vector<txn::Part>& parts = asked->transaction.parts;
-  asked->succeeds = callers_.random.Chance(400);
-  parts.front().request.compares.push_back({.key = "never", .end = {}, .number = asked->succeeds ? 0 : 1, .value = {}});
+void Appenders::AddOtherBranch(Submission* submission) {
+  std::vector<txn::Part>& parts = submission->transaction.parts;
+  submission->succeeds = callers_.random.Chance(400);
+  parts.front().request.compares.push_back({.key = "never", .end = {}, .number = submission->succeeds ? 0 : 1, .value = {}});
   for (txn::Part& part : parts) {
     if (const auto* put = std::get_if<coord::PutRequest>(&part.request.success.front()))
       part.request.failure = {AppendOf(put->key, kForbidden)};
-    if (!asked->succeeds) std::swap(part.request.success, part.request.failure);
+    if (!submission->succeeds) std::swap(part.request.success, part.request.failure);
   }
 }
 
-void Appenders::Ask(const Then& then) {
+void Appenders::RunTransaction(const Then& then) {
   SeededRandom& random = callers_.random;
   std::vector<txn::Part> spaces = callers_.Spaces();
   if (spaces.empty()) return then();
   const std::size_t number = Begin();
-  txn::Transaction& transaction = asked_[number].transaction;
+  txn::Transaction& transaction = submissions_[number].transaction;
   const bool may_write = random.Chance(750);
   for (std::uint64_t left = random.Between(1, 3); left > 0 && !spaces.empty(); --left) {
     std::swap(spaces[random.Below(spaces.size())], spaces.back());
@@ -77,35 +77,35 @@ void Appenders::Ask(const Then& then) {
     spaces.pop_back();
   }
   if (random.Chance(30)) return callers_.UnderRecord(transaction, Listener(number, then));
-  if (random.Chance(200)) AddOtherBranch(&asked_[number]);
+  if (random.Chance(200)) AddOtherBranch(&submissions_[number]);
   if (transaction.parts.size() == 1 && random.Chance(700))
     return callers_.Plainly(transaction.parts.front(), Listener(number, then));
   callers_.Run(transaction, Listener(number, then));
   if (history_[number].appends.empty() || !random.Chance(300)) return;
   callers_.Within(random.Chance(500) ? 5 * kMillisecond : 10 * kSecond, [this, number] {
-    if (!stopped_) callers_.Run(asked_[number].transaction, Listener(number, [] {}));
+    if (!stopped_) callers_.Run(submissions_[number].transaction, Listener(number, [] {}));
   });
 }
 
-Told Appenders::Listener(std::size_t number, const Then& then) {
-  ++asked_[number].calls;
-  return [this, number, then](const Result<txn::TransactionAnswer>& answer) {
+AnswerCallback Appenders::Listener(std::size_t number, const Then& then) {
+  ++submissions_[number].calls;
+  return [this, number, then](const Result<txn::TransactionResult>& answer) {
     if (answer.ok()) OnAnswer(number, *answer);
-    if (!answer.ok() && !coord::MayHaveHappened(answer.status())) --asked_[number].calls;
+    if (!answer.ok() && !coord::MayHaveHappened(answer.status())) --submissions_[number].calls;
     then();
   };
 }
 
-void Appenders::OnAnswer(std::size_t number, const txn::TransactionAnswer& answer) {
+void Appenders::OnAnswer(std::size_t number, const txn::TransactionResult& answer) {
   Monitor& monitor = callers_.cluster.monitor();
-  const Asked& asked = asked_[number];
+  const Submission& submission = submissions_[number];
   ListTransaction& noted = history_[number];
-  if (answer.succeeded != asked.succeeds)
+  if (answer.succeeded != submission.succeeds)
     return monitor.Report("serializability", Numbered("T", number) + " has taken the wrong branch");
   Lists reads;
   for (std::size_t part = 0; part < answer.parts.size(); ++part) {
-    const coord::TxnRequest& request = asked.transaction.parts[part].request;
-    const std::vector<coord::RequestOp>& ops = asked.succeeds ? request.success : request.failure;
+    const coord::TxnRequest& request = submission.transaction.parts[part].request;
+    const std::vector<coord::RequestOp>& ops = submission.succeeds ? request.success : request.failure;
     if (answer.parts[part].responses.size() != ops.size())
       return monitor.Report("serializability", Numbered("T", number) + " lacks responses");
     for (std::size_t op = 0; op < ops.size(); ++op) {
@@ -145,7 +145,7 @@ void Appenders::ReadAll() {
 
 void Appenders::ReadUntilAnswered(const txn::Part& part) {
   const std::size_t number = Begin();
-  asked_[number].transaction.parts = {part};
+  submissions_[number].transaction.parts = {part};
   callers_.Plainly(part, Listener(number, [this, number, part] {
                      if (history_[number].fate != ListFate::kCommitted)
                        return callers_.Within(kSecond, [this, part] { ReadUntilAnswered(part); });
@@ -155,12 +155,12 @@ void Appenders::ReadUntilAnswered(const txn::Part& part) {
 
 // With a space that is deleted by force go its lists, and what was promised about its transactions: but for their being
 // whole in the others.
-void Appenders::Judge(const Witness& witness) {
+void Appenders::CheckAtEnd(const Witness& witness) {
   for (std::size_t number = 0; number < history_.size(); ++number) {
     ListTransaction& one = history_[number];
-    if (asked_[number].calls == 0) one.fate = ListFate::kRefused;
+    if (submissions_[number].calls == 0) one.fate = ListFate::kRefused;
 
-    for (const txn::Part& part : asked_[number].transaction.parts) {
+    for (const txn::Part& part : submissions_[number].transaction.parts) {
       if (witness.WasForced(part.group)) one.fate = ListFate::kUnknown;
     }
   }

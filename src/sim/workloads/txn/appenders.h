@@ -19,29 +19,29 @@ class Appenders {
  public:
   explicit Appenders(Callers& callers) : callers_(callers) {}
 
-  void Ask(const Then& then);
+  void RunTransaction(const Then& then);
   void Stop() { stopped_ = true; }
   void ReadAll();  // each list, until that is answered
   bool reading() const { return unread_ != 0; }
   bool has_done_enough() const;
-  void Judge(const Witness& witness);
+  void CheckAtEnd(const Witness& witness);
 
  private:
-  struct Asked {
+  struct Submission {
     txn::Transaction transaction;
     bool succeeds = true;
     int calls = 0;  // but for those that were certainly refused
   };
   std::size_t Begin();
   void DrawOperations(std::size_t number, bool writes, txn::Part* part);
-  void AddOtherBranch(Asked* asked);
-  Told Listener(std::size_t number, const Then& then);
-  void OnAnswer(std::size_t number, const txn::TransactionAnswer& answer);
+  void AddOtherBranch(Submission* submission);
+  AnswerCallback Listener(std::size_t number, const Then& then);
+  void OnAnswer(std::size_t number, const txn::TransactionResult& answer);
   void ReadUntilAnswered(const txn::Part& part);
 
   Callers& callers_;
   std::vector<ListTransaction> history_;
-  std::vector<Asked> asked_;  // as history_
+  std::vector<Submission> submissions_;  // as history_
   std::map<GroupId, std::uint64_t> appended_;
   std::map<std::string, GroupId> lists_;
   std::size_t unread_ = 0;

@@ -30,17 +30,17 @@ std::vector<txn::Part> Bank::Reads() const {
   return parts;
 }
 
-void Bank::Audit(const Told& told) {
-  callers_.Run({{}, Reads()}, [this, told](const Result<txn::TransactionAnswer>& seen) {
+void Bank::Audit(const AnswerCallback& on_answer) {
+  callers_.Run({{}, Reads()}, [this, on_answer](const Result<txn::TransactionResult>& seen) {
     std::int64_t sum = 0;
     for (std::size_t space = 0; seen.ok() && space <= kSpaces; ++space) sum += SumOf(seen->parts[space].responses);
     if (sum != 0) callers_.cluster.monitor().Report("bank", "a reader finds the sum " + std::to_string(sum));
-    told(seen);
+    on_answer(seen);
   });
 }
 
 // An empty account is deleted.
-void Bank::Book(const txn::PartAnswer& seen, std::int64_t amount, txn::Part* part) {
+void Bank::Book(const txn::PartResult& seen, std::int64_t amount, txn::Part* part) {
   const std::string name = Numbered("account/", callers_.random.Below(kAccountsOfASpace));
   std::string before;
   Revision modified = 0;
@@ -62,7 +62,7 @@ void Bank::Book(const txn::PartAnswer& seen, std::int64_t amount, txn::Part* par
 }
 
 void Bank::Transfer(const Then& then) {
-  Audit([this, then](const Result<txn::TransactionAnswer>& seen) {
+  Audit([this, then](const Result<txn::TransactionResult>& seen) {
     if (!seen.ok()) return then();
     SeededRandom& random = callers_.random;
     std::vector<txn::Part> parts = Reads();
@@ -71,11 +71,11 @@ void Bank::Transfer(const Then& then) {
     const auto amount = static_cast<std::int64_t>(random.Between(1, 3));
     Book(seen->parts[from], -amount, &parts[from]);
     Book(seen->parts[to], amount, &parts[to]);
-    const Told told = [then](const auto&) { then(); };
+    const AnswerCallback on_answer = [then](const auto&) { then(); };
     if (parts[to].group == coord::kSystemGroup && random.Chance(400)) {
-      return callers_.UnderRecord({callers_.NewId(), {parts[from]}}, told, parts[to].request);
+      return callers_.UnderRecord({callers_.NewId(), {parts[from]}}, on_answer, parts[to].request);
     }
-    callers_.Run({{}, {parts[from], parts[to]}}, told);
+    callers_.Run({{}, {parts[from], parts[to]}}, on_answer);
   });
 }
 

@@ -17,13 +17,13 @@ class Bank {
   static constexpr std::size_t kSpaces = 3;  // beside `default`
   explicit Bank(Callers& callers) : callers_(callers) {}
 
-  void Audit(const Told& told);
+  void Audit(const AnswerCallback& on_answer);
   void Transfer(const Then& then);
   void BackUp();
 
  private:
   std::vector<txn::Part> Reads() const;  // of all accounts; empty: its spaces are not there yet
-  void Book(const txn::PartAnswer& seen, std::int64_t amount, txn::Part* part);
+  void Book(const txn::PartResult& seen, std::int64_t amount, txn::Part* part);
   void Pin(const fleet::Gate& gate, std::size_t space, std::int64_t sum);
 
   Callers& callers_;

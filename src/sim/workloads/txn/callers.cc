@@ -10,7 +10,7 @@
 namespace quorate::sim::across {
 namespace {
 
-txn::TransactionAnswer AsAnswer(const coord::TxnResponse& response, Revision revision) {
+txn::TransactionResult AsAnswer(const coord::TxnResponse& response, Revision revision) {
   return {{}, response.succeeded, false, {{revision, response.succeeded, response.responses}}};
 }
 
@@ -38,70 +38,70 @@ std::string Callers::NewId() {
       wall_ms_ - (random.Chance(50) ? std::min(wall_ms_, random.Below(txn::kRepeatableMs)) : 0), ++ids_);
 }
 
-void Callers::Run(txn::Transaction transaction, const Told& told) {
+void Callers::Run(txn::Transaction transaction, const AnswerCallback& on_answer) {
   transaction.classic = classic_;
   transaction.revisions = random.Chance(200);
   transaction.default_last = !random.Chance(default_first_permille_);
-  AtAnyNode([this, transaction = std::move(transaction), told](Member& member) mutable {
+  AtAnyNode([this, transaction = std::move(transaction), on_answer](Member& member) mutable {
     transaction.deadline_ns =
         member.Within(random.Chance(100) ? random.Between(1, 30) * kMillisecond : 5 * kSecond).deadline_ns;
-    member.spaces().transactions().Run(std::move(transaction), told);
+    member.spaces().transactions().Run(std::move(transaction), on_answer);
   });
 }
 
-void Callers::Plainly(const txn::Part& part, const Told& told) {
-  AtAnyNode([part, told](Member& member) {
+void Callers::Plainly(const txn::Part& part, const AnswerCallback& on_answer) {
+  AtAnyNode([part, on_answer](Member& member) {
     coord::Backend& backend = member.backend(part.group);
     const coord::RequestContext context = member.Within(3 * kSecond);
     if (!coord::IsReadOnly(part.request)) {
-      return backend.Propose(context, {{}, part.request}, [told](const Result<coord::CommandOutcome>& outcome) {
+      return backend.Propose(context, {{}, part.request}, [on_answer](const Result<coord::CommandOutcome>& outcome) {
         const Status status = outcome.ok() ? outcome->status : outcome.status();
-        status.ok() ? told(AsAnswer(std::get<coord::TxnResponse>(outcome->body), outcome->revision)) : told(status);
+        status.ok() ? on_answer(AsAnswer(std::get<coord::TxnResponse>(outcome->body), outcome->revision)) : on_answer(status);
       });
     }
-    backend.ReadBarrier(context, [&backend, context, part, told](const Status& passed) {
-      if (!passed.ok()) return told(passed);
-      backend.Read(context, coord::TxnQuery{part.request}, [told](const Result<coord::Answer>& read) {
-        read.ok() ? told(AsAnswer(std::get<coord::TxnResponse>(read->body), read->revision)) : told(read.status());
+    backend.ReadBarrier(context, [&backend, context, part, on_answer](const Status& passed) {
+      if (!passed.ok()) return on_answer(passed);
+      backend.Read(context, coord::TxnQuery{part.request}, [on_answer](const Result<coord::Answer>& read) {
+        read.ok() ? on_answer(AsAnswer(std::get<coord::TxnResponse>(read->body), read->revision)) : on_answer(read.status());
       });
     });
   });
 }
 
-void Callers::AskLedger(const txn::StoreTransaction& asked, coord::TxnRequest program,
+void Callers::WriteLedger(const txn::StoreTransaction& ledger_write, coord::TxnRequest program,
                         const std::function<void(bool)>& then) {
-  const coord::TxnRequest ledger = fleet::across::RequestOf(asked);
+  const coord::TxnRequest ledger = fleet::across::RequestOf(ledger_write);
   std::ranges::copy(ledger.compares, std::back_inserter(program.compares));
   std::ranges::copy(ledger.success, std::back_inserter(program.success));
-  Plainly({{}, coord::kSystemGroup, std::move(program)}, [then](const Result<txn::TransactionAnswer>& answer) {
+  Plainly({{}, coord::kSystemGroup, std::move(program)}, [then](const Result<txn::TransactionResult>& answer) {
     if (answer.ok()) then(answer->succeeded);
   });
 }
 
-void Callers::UnderRecord(const txn::Transaction& transaction, const Told& told, const coord::TxnRequest& in_default) {
+void Callers::UnderRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer, const coord::TxnRequest& in_default) {
   const txn::RecordName record{transaction.id};
   std::vector<GroupId> groups;
   std::ranges::transform(transaction.parts, std::back_inserter(groups), &txn::Part::group);
   const auto finish = [record, groups](Member& member) {
     member.spaces().transactions().Finish(record, groups, [](const auto&) {});
   };
-  const auto decide = [=, this](const Result<txn::TransactionAnswer>& prepared) {
+  const auto decide = [=, this](const Result<txn::TransactionResult>& prepared) {
     if (random.Chance(30)) return;
     if (random.Chance(300)) AtAnyNode(finish);  // too early
     const bool yes = prepared.ok() && prepared->succeeded;
     const txn::Decide decision({}, {.id = record.id, .wanted = yes ? txn::Outcome::kCommit : txn::Outcome::kAbort});
-    AskLedger(decision.next(), yes ? in_default : coord::TxnRequest(), [=, this](bool written) {
-      written&& yes ? told(prepared) : told(Status(StatusCode::kAborted, "its record is aborted"));
+    WriteLedger(decision.next(), yes ? in_default : coord::TxnRequest(), [=, this](bool written) {
+      written&& yes ? on_answer(prepared) : on_answer(Status(StatusCode::kAborted, "its record is aborted"));
       if (random.Chance(900)) AtAnyNode(finish);
     });
   };
-  const auto prepare = [=, this](const Told& then) {
+  const auto prepare = [=, this](const AnswerCallback& then) {
     AtAnyNode([=](Member& member) {
       member.spaces().transactions().Prepare(
           record, {.id = {}, .parts = transaction.parts, .deadline_ns = member.Within(kSecond).deadline_ns}, then);
     });
   };
-  AskLedger(txn::Begin({}, {record.id, {}, wall_ms_, wall_ms_ + random.Below(3'000)}).next(), {}, [=, this](bool) {
+  WriteLedger(txn::Begin({}, {record.id, {}, wall_ms_, wall_ms_ + random.Below(3'000)}).next(), {}, [=, this](bool) {
     prepare(decide);
     if (random.Chance(300)) Within(20 * kMillisecond, [prepare] { prepare([](const auto&) {}); });
   });

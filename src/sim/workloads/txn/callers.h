@@ -13,7 +13,7 @@
 namespace quorate::sim::across {
 
 using Then = std::function<void()>;
-using Told = std::function<void(const Result<txn::TransactionAnswer>&)>;
+using AnswerCallback = std::function<void(const Result<txn::TransactionResult>&)>;
 
 class Callers {
  public:
@@ -27,11 +27,11 @@ class Callers {
   }
   std::string NewId();
 
-  void Run(txn::Transaction transaction, const Told& told);
-  void Plainly(const txn::Part& part, const Told& told);  // as etcd's clients do
+  void Run(txn::Transaction transaction, const AnswerCallback& on_answer);
+  void Plainly(const txn::Part& part, const AnswerCallback& on_answer);  // as etcd's clients do
   // As a program with databases does, which may die between any two calls. `in_default` goes with the decision.
-  void UnderRecord(const txn::Transaction& transaction, const Told& told, const coord::TxnRequest& in_default = {});
-  void AskLedger(const txn::StoreTransaction& asked, coord::TxnRequest program,
+  void UnderRecord(const txn::Transaction& transaction, const AnswerCallback& on_answer, const coord::TxnRequest& in_default = {});
+  void WriteLedger(const txn::StoreTransaction& ledger_write, coord::TxnRequest program,
                  const std::function<void(bool written)>& then);
 
   Cluster& cluster;

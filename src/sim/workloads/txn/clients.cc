@@ -43,7 +43,7 @@ class Clients::Running {
     operator_.Stop();
   }
 
-  bool Settle() {
+  bool StopAndCheck() {
     if (!Await("effort", [this] {
           return appenders_.has_done_enough() ? "" : "few transactions have written in several spaces";
         }))
@@ -57,14 +57,14 @@ class Clients::Running {
     if (!Await("liveness",
                [this] { return appenders_.reading() || !audited_ ? "the last reads are not answered" : ""; }))
       return false;
-    appenders_.Judge(witness_);
+    appenders_.CheckAtEnd(witness_);
     if (!DecideWhileAnotherWaits() || !nothing_left()) return false;
     for (const bool classic : {false, true}) {
       if (!CheckPausedCoordinator(classic) || !nothing_left()) return false;
     }
-    witness_.Judge();
+    witness_.CheckAtEnd();
     for (Member* member : Nodes())
-      member->JumpWallClock(static_cast<std::int64_t>(txn::kOutcomeKeptMs * kMillisecond + 100 * kSecond));
+      member->JumpWallClock(static_cast<std::int64_t>(txn::kOutcomeRetentionMs * kMillisecond + 100 * kSecond));
     return Await("liveness", [this] { return KeepsOutcomes() ? "outcomes are kept beyond their time" : ""; });
   }
 
@@ -90,7 +90,7 @@ class Clients::Running {
       cluster_.scheduler().After(pause + random_.Below(10 * kMillisecond), kSimulator, [this] { Turn(); });
     };
     cluster_.scheduler().After(kGivesUpNs, kSimulator, next);
-    random_.Chance(250) ? bank_.Transfer(next) : appenders_.Ask(next);
+    random_.Chance(250) ? bank_.Transfer(next) : appenders_.RunTransaction(next);
   }
 
   void RunPeriodicTask() {
@@ -127,7 +127,7 @@ class Clients::Running {
   }
 
   void AuditUntilAnswered() {
-    bank_.Audit([this](const Result<txn::TransactionAnswer>& seen) {
+    bank_.Audit([this](const Result<txn::TransactionResult>& seen) {
       audited_ = seen.ok();
       if (!audited_) callers_.Within(kSecond, [this] { AuditUntilAnswered(); });
     });
@@ -180,16 +180,16 @@ class Clients::Running {
     const std::uint64_t wall_ms = static_cast<std::uint64_t>(node.clock().WallNs()) / kMillisecond;
     const txn::RecordName record{txn::MakeTransactionId(wall_ms, 0)};
     const auto succeeded = std::make_shared<int>();
-    const Told count = [succeeded](const Result<txn::TransactionAnswer>& told) {
-      *succeeded += told.ok() && told->succeeded;
+    const AnswerCallback count = [succeeded](const Result<txn::TransactionResult>& answer) {
+      *succeeded += answer.ok() && answer->succeeded;
     };
     const auto await = [&](int steps) {
       return Await("liveness", [&] { return *succeeded < steps ? "a healed cluster refuses a transaction" : ""; });
     };
-    const auto ask_ledger = [&](const txn::StoreTransaction& asked, coord::TxnRequest program) {
-      callers_.AskLedger(asked, std::move(program), [succeeded](bool written) { *succeeded += written; });
+    const auto write_ledger = [&](const txn::StoreTransaction& ledger_write, coord::TxnRequest program) {
+      callers_.WriteLedger(ledger_write, std::move(program), [succeeded](bool written) { *succeeded += written; });
     };
-    ask_ledger(txn::Begin({}, {record.id, {}, wall_ms, wall_ms + txn::kRepeatableMs}).next(), {});
+    write_ledger(txn::Begin({}, {record.id, {}, wall_ms, wall_ms + txn::kRepeatableMs}).next(), {});
     if (!await(1)) return false;
     node.executor().Post([=, &node] { node.spaces().transactions().Prepare(record, {{}, {in_space}}, count); });
     if (!await(2)) return false;
@@ -197,7 +197,7 @@ class Clients::Running {
       node.spaces().transactions().Run({.id = {}, .parts = {in_default, in_space}, .default_last = true}, count);
     });
     if (!Pass(kSecond / 4)) return false;
-    ask_ledger(txn::Decide({}, {.id = record.id, .wanted = txn::Outcome::kCommit}).next(), write);
+    write_ledger(txn::Decide({}, {.id = record.id, .wanted = txn::Outcome::kCommit}).next(), write);
     if (!Pass(kSecond)) return false;  // In a deadlock, the other transaction would give up after 1.6 s.
     if (*succeeded < 3) cluster_.monitor().Report("deadlock", "a decision waits for a transaction that waits for it");
     return await(4);
@@ -240,8 +240,8 @@ void Clients::StopKilling() {
   if (running_) running_->StopKilling();
 }
 
-bool Clients::Settle() {
-  return !running_ || running_->Settle();
+bool Clients::StopAndCheck() {
+  return !running_ || running_->StopAndCheck();
 }
 
 }  // namespace quorate::sim::across

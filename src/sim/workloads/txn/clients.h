@@ -22,7 +22,7 @@ class Clients {
   ~Clients();
   void Start();
   void StopKilling();
-  bool Settle();  // stops them, and judges; false: a violation
+  bool StopAndCheck();  // stops them, and judges; false: a violation
 
  private:
   class Running;

@@ -11,7 +11,7 @@
 namespace quorate::sim::across {
 
 Witness::Witness(Cluster& cluster) : cluster_(cluster) {
-  cluster_.monitor().spaces().judge = std::bind_front(&Witness::OnExecuted, this);
+  cluster_.monitor().spaces().on_applied = std::bind_front(&Witness::OnExecuted, this);
 }
 
 void Witness::OnExecuted(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,
@@ -20,7 +20,7 @@ void Witness::OnExecuted(GroupId group, ReplicaId replica, const consensus::Entr
   Space& space = spaces_[group];
   const auto* reply = std::get_if<coord::PartReply>(&outcome.body);
   const std::uint32_t digest = ExtendCrc32c(Crc32c(outcome.status.message()), reply == nullptr ? "" : reply->bytes);
-  if (const auto [first, fresh] = space.answers.emplace(entry.index, digest); !fresh) {
+  if (const auto [first, fresh] = space.reply_digests.emplace(entry.index, digest); !fresh) {
     if (first->second != digest)
       cluster_.monitor().spaces().Of(group).Report("model",
                                                    Numbered("copies answer differently at entry ", entry.index.value));
@@ -37,12 +37,12 @@ void Witness::OnExecuted(GroupId group, ReplicaId replica, const consensus::Entr
     if (known.stage != intent.state.stage) known = {intent.spec, intent.state.stage, cluster_.scheduler().now()};
   }
   if (outcome.status.ok())
-    TellSteps(coord::DecodeCommand(entry.payload)->body, cluster_.member(ReplicaId(coord::NodeTagOf(replica).value)));
+    ReportSteps(coord::DecodeCommand(entry.payload)->body, cluster_.member(ReplicaId(coord::NodeTagOf(replica).value)));
 }
 
-void Witness::TellSteps(const coord::CommandBody& body, Member& at) const {
+void Witness::ReportSteps(const coord::CommandBody& body, Member& at) const {
   std::vector<Step> steps;
-  if (const auto* settle = std::get_if<coord::SettleParts>(&body)) steps = *Decode<std::vector<Step>>(settle->steps);
+  if (const auto* settle = std::get_if<coord::ApplyPartActions>(&body)) steps = *Decode<std::vector<Step>>(settle->steps);
   if (const auto* part = std::get_if<coord::PreparePart>(&body))
     steps.push_back({Decode<AttemptSpec>(part->spec)->attempt, {Move::Verb::kPrepare}});
   for (const Step& step : steps)
@@ -103,7 +103,7 @@ std::string Witness::Leftover() const {
   return {};
 }
 
-void Witness::Judge() {
+void Witness::CheckAtEnd() {
   for (auto& [attempt, ends] : ends_) {
     std::set<Stage> stages;
     for (const GroupId group : ends.terms.groups) {

@@ -27,7 +27,7 @@ class Witness {
   std::size_t prepared_parts() const;      // parts, in spaces that are there
   std::string Leftover() const;  // of attempts, in words; empty: all are forgotten
   bool WasForced(GroupId group) const;
-  void Judge();
+  void CheckAtEnd();
 
  private:
   struct Known {
@@ -37,7 +37,7 @@ class Witness {
   };
   struct Space {
     std::map<AttemptId, Known> attempts;
-    std::map<LogIndex, std::uint32_t> answers;
+    std::map<LogIndex, std::uint32_t> reply_digests;
   };
   struct Ends {
     AttemptSpec terms;
@@ -46,7 +46,7 @@ class Witness {
   void OnExecuted(GroupId group, ReplicaId replica, const consensus::Entry& entry, const coord::Machine& machine,
                   const coord::CommandOutcome& outcome);
   std::string NameOf(GroupId group) const;
-  void TellSteps(const coord::CommandBody& body, Member& at) const;
+  void ReportSteps(const coord::CommandBody& body, Member& at) const;
   void OnReleased(GroupId group, const Known& part, Stage end);
 
   Cluster& cluster_;

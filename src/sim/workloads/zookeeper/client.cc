@@ -30,7 +30,7 @@ void Client::Turn() {
 }
 
 void Client::Act() {
-  if (state_ == State::kApart || now() > heard_ns_ + timeout_ns_ * 2 / 3) return Connect();
+  if (state_ == State::kApart || now() > last_received_ns_ + timeout_ns_ * 2 / 3) return Connect();
   if (state_ != State::kServed) {
     if (random_.Chance(50)) Connect();  // two members may then take the session up at once
     return;
@@ -58,7 +58,7 @@ void Client::Connect() {
   socket_ = ports_.Connect(cluster_.member(member_),
                            {[this](std::string_view frame) { OnFrame(frame); }, [this] { Disconnect(); }});
   state_ = State::kGreeting;
-  heard_ns_ = now();
+  last_received_ns_ = now();
   timeout_ns_ = random_.Between(2'000, 5'000) * kMillisecond;
   write_permille_ = random_.Chance(300) ? 0 : random_.Between(200, 700);
   std::string hello;
@@ -98,7 +98,7 @@ void Client::Send(Request request) {
 
 void Client::OnFrame(std::string_view frame) {
   if (cluster_.monitor().violated()) return;
-  heard_ns_ = now();
+  last_received_ns_ = now();
   if (state_ == State::kGreeting) return OnGreeted(JuteReader(frame));
   ++frames_;
   Report(session_->OnFrame(frame, now()));

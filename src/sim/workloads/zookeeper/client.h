@@ -53,7 +53,7 @@ class Client {
 
   std::shared_ptr<Socket> socket_;
   ReplicaId member_;
-  std::uint64_t timeout_ns_ = 0, heard_ns_ = 0;
+  std::uint64_t timeout_ns_ = 0, last_received_ns_ = 0;
   std::uint64_t write_permille_ = 0;
 };
 

@@ -42,7 +42,7 @@ bool Clients::HaveDoneEnough() const {
   return FramesReceived() >= kFramesOfClientMin * clients_.size();
 }
 
-void Clients::Judge() {
+void Clients::CheckAtEnd() {
   for (const auto& client : clients_) {
     if (!client->done())
       return cluster_.monitor().Report("liveness", "a healed cluster does not serve a ZooKeeper client");

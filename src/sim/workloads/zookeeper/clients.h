@@ -26,7 +26,7 @@ class Clients {
   void Stop();
   Accounts AccountsOf(ReplicaId member) const;  // of its port
   bool HaveDoneEnough() const;
-  void Judge();  // long after Stop, in a healed cluster
+  void CheckAtEnd();  // long after Stop, in a healed cluster
 
  private:
   std::uint64_t FramesReceived() const;

@@ -108,10 +108,10 @@ std::string BodyOf(const Request& request) {
   return body;
 }
 
-std::string RightAnswer(const Request& write, const coord::ZnodesWritten& written) {
+std::string ExpectedResponse(const Request& write, const coord::ZnodesWritten& written) {
   const bool multi = write.op == Op::kMulti;
-  std::string answer;
-  JuteWriter out(&answer);
+  std::string response;
+  JuteWriter out(&response);
   out.Int(multi ? Code::kOk : written.code);
   if (written.code == Code::kOk) {
     for (std::size_t at = 0; at < write.ops.size(); ++at) {
@@ -128,12 +128,12 @@ std::string RightAnswer(const Request& write, const coord::ZnodesWritten& writte
     for (const Code code : codes) out.ErrorOfMulti(code);
   }
   if (multi) out.EndOfMulti();
-  return answer;
+  return response;
 }
 
-std::string RightAnswer(const Request& read, const ZnodeModel& znodes, SessionId session, Revision zxid) {
-  std::string answer;
-  JuteWriter out(&answer);
+std::string ExpectedResponse(const Request& read, const ZnodeModel& znodes, SessionId session, Revision zxid) {
+  std::string response;
+  JuteWriter out(&response);
   if (!ReadsNode(read.op)) {
     out.Int(Code::kOk);
     if (read.op == Op::kSync) out.Buffer(read.path);
@@ -147,7 +147,7 @@ std::string RightAnswer(const Request& read, const ZnodeModel& znodes, SessionId
   } else {
     out.Int(Code::kNoNode);
   }
-  return answer;
+  return response;
 }
 
 std::string Describe(const std::vector<ZnodeOp>& ops) {

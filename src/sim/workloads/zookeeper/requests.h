@@ -37,8 +37,8 @@ Request DrawWrite(SeededRandom& random, const Model& model);
 // What follows xid and operation. That of setWatches is WatchChecker's.
 std::string BodyOf(const Request& request);
 // What follows xid and zxid: the code, then the body.
-std::string RightAnswer(const Request& write, const coord::ZnodesWritten& written);
-std::string RightAnswer(const Request& read, const ZnodeModel& znodes, SessionId session, Revision zxid);
+std::string ExpectedResponse(const Request& write, const coord::ZnodesWritten& written);
+std::string ExpectedResponse(const Request& read, const ZnodeModel& znodes, SessionId session, Revision zxid);
 
 std::string Describe(const std::vector<coord::ZnodeOp>& ops);  // all that tells them apart
 std::string Describe(const Request& request);

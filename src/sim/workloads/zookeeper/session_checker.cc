@@ -74,13 +74,13 @@ Verdict SessionChecker::CheckAnswer(const Request& request, Revision zxid, std::
   if (request.op == Op::kCloseSession && Deadline() != 0) return wrong("zk-session", "and the session lives on");
   std::string right;
   if (request.ops.empty()) {
-    right = RightAnswer(request, model_.znodes(), id_, zxid);
+    right = ExpectedResponse(request, model_.znodes(), id_, zxid);
   } else {
-    const ZnodeModel::Write* write = TakeExecuted(request);
+    const ZnodeModel::Write* write = TakeAppliedWrite(request);
     if (write == nullptr) return wrong("zk-order", "and is not the session's next write in the log");
     if (write->after != zxid) return wrong("zk-order", "and executed at " + std::to_string(write->after));
     if (write->before < seen_) return wrong("zk-order", "and an earlier request has seen it");
-    right = RightAnswer(request, write->written);
+    right = ExpectedResponse(request, write->written);
   }
   if (answer == right) return std::nullopt;
   return wrong("zk-answer", "with " + InHex(answer) + "; right: " + InHex(right));
@@ -99,14 +99,14 @@ Verdict SessionChecker::CheckRenewed(std::uint64_t now_ns) {
 // By now the fate is sealed of all that the former connection sent.
 Verdict SessionChecker::CheckUnanswered() {
   for (const Request& request : std::exchange(unanswered_, {})) {
-    if (!request.ops.empty() && TakeExecuted(request) == nullptr) break;
+    if (!request.ops.empty() && TakeAppliedWrite(request) == nullptr) break;
   }
   const std::vector<ZnodeModel::Write>& writes = model_.znodes().WritesOf(id_);
   if (executed_ == writes.size()) return std::nullopt;
   return Violation{"zk-order", Describe(writes[executed_].ops) + " was executed out of turn"};
 }
 
-const ZnodeModel::Write* SessionChecker::TakeExecuted(const Request& write) {
+const ZnodeModel::Write* SessionChecker::TakeAppliedWrite(const Request& write) {
   const std::vector<ZnodeModel::Write>& writes = model_.znodes().WritesOf(id_);
   if (executed_ == writes.size() || Describe(writes[executed_].ops) != Describe(write.ops)) return nullptr;
   return &writes[executed_++];

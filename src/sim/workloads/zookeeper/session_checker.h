@@ -37,7 +37,7 @@ class SessionChecker {
   Verdict CheckAnswer(const Request& request, Revision zxid, std::string_view answer);
   Verdict CheckRenewed(std::uint64_t now_ns);
   Verdict CheckUnanswered();
-  const ZnodeModel::Write* TakeExecuted(const Request& write);  // null: it is not the next of the log
+  const ZnodeModel::Write* TakeAppliedWrite(const Request& write);  // null: it is not the next of the log
   std::uint64_t Deadline() const;                               // 0: it has ended
 
   const Model& model_;

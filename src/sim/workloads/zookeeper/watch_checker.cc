@@ -34,7 +34,7 @@ Verdict WatchChecker::OnAnswer(const Request& request, Revision seen, Revision z
 Verdict WatchChecker::OnDisconnected(Revision seen, Revision newest) {
   std::vector<Event> right;
   for (const Event& event : znodes_.EventsIn(seen, newest)) {
-    if (right.size() < told_.size() && Fire(event)) right.push_back(event);
+    if (right.size() < received_.size() && Fire(event)) right.push_back(event);
   }
   return Expect(right, seen, newest);
 }
@@ -83,10 +83,10 @@ std::vector<Event> WatchChecker::FireMissed(Revision seen, Revision zxid) {
 }
 
 Verdict WatchChecker::Expect(const std::vector<Event>& right, Revision seen, Revision zxid) {
-  const std::vector<Event> told = std::exchange(told_, {});
-  if (told == right) return std::nullopt;
+  const std::vector<Event> received = std::exchange(received_, {});
+  if (received == right) return std::nullopt;
   return Violation{"zk-watch", "from zxid " + std::to_string(seen) + " to " + std::to_string(zxid) + " it was told" +
-                                   ListEvents(told) + "; right:" + ListEvents(right)};
+                                   ListEvents(received) + "; right:" + ListEvents(right)};
 }
 
 }  // namespace quorate::sim::zookeeper

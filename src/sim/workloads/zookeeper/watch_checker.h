@@ -20,7 +20,7 @@ class WatchChecker {
  public:
   explicit WatchChecker(const ZnodeModel& znodes) : znodes_(znodes) {}
 
-  void OnEvent(const Event& event) { told_.push_back(event); }
+  void OnEvent(const Event& event) { received_.push_back(event); }
   // `seen` is the zxid of the answer before.
   Verdict OnAnswer(const Request& request, Revision seen, Revision zxid);
   Verdict OnDisconnected(Revision seen, Revision newest);
@@ -36,7 +36,7 @@ class WatchChecker {
 
   const ZnodeModel& znodes_;
   std::array<std::set<std::string>, kKinds> paths_;
-  std::vector<Event> told_;  // since the last answer
+  std::vector<Event> received_;  // since the last answer
 };
 
 }  // namespace quorate::sim::zookeeper

@@ -19,23 +19,23 @@ class ModelStore {
  public:
   std::uint64_t cluster = 7;
 
-  StoreAnswer Run(const StoreTransaction& transaction, bool compares_hold = true) {
-    StoreAnswer answer;
-    answer.cluster = cluster;
+  StoreResponse Run(const StoreTransaction& transaction, bool compares_hold = true) {
+    StoreResponse response;
+    response.cluster = cluster;
     const bool guarded = std::all_of(transaction.guards.begin(), transaction.guards.end(),
                                      [this](const Guard& guard) { return Holds(guard); });
     if (guarded && (!transaction.with_program || compares_hold)) {
-      answer.ran = StoreAnswer::Ran::kWrites;
+      response.ran = StoreResponse::Ran::kWrites;
       Apply(transaction.writes);
       if (transaction.with_program) Apply({{kProgramsKey, "changed"}});
     } else if (guarded) {
-      answer.ran = StoreAnswer::Ran::kOtherwise;
+      response.ran = StoreResponse::Ran::kOtherwise;
       Apply(transaction.otherwise);
     } else {
-      for (const KeyRange& range : transaction.reads) Read(range, &answer.found);
+      for (const KeyRange& range : transaction.reads) Read(range, &response.found);
     }
-    answer.revision = revision_;
-    return answer;
+    response.revision = revision_;
+    return response;
   }
   void Read(const KeyRange& range, std::vector<StoredValue>* found) const {
     for (const auto& [key, stored] : keys_) {
